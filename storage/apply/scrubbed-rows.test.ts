@@ -61,14 +61,17 @@ test("rows are replaced by older ones wherever they lie; those that something re
 
 test("a crash at any moment of it leaves what was there, or what is to be there", async () => {
   const seen = new Set<string>()
-  for (let stepMs = 0; stepMs < 60; stepMs += 2) {
-    const rig = await new StoreRig([TABLE], { seed: stepMs + 1 }).open()
+  const replaced = { isDone: false }
+  // Later each time, until the crash comes behind the end.
+  for (let step = 0; !replaced.isDone; step++) {
+    expect(step).toBeLessThan(1000)
+    const rig = await new StoreRig([TABLE], { seed: step + 1 }).open()
     rig.write(itemMutation("k", 50, value(1, "wrong")))
     rig.write(itemMutation("k", 50, value(2, "other")))
     await rig.flush()
     const replacing = rig.store.scrub.replace(TABLE.id, [replacement(rig, 1, itemMutation("k", 7, value(1, "right")))])
-    replacing.catch(() => undefined)
-    await rig.simulation.run(rig.simulation.scheduler.nowMicros / 1000 + stepMs / 4)
+    replacing.then(() => (replaced.isDone = true), () => undefined)
+    await rig.simulation.run(rig.simulation.scheduler.nowMicros / 1000 + step / 2)
     rig.simulation.powerLoss(1)
     rig.process = rig.simulation.start(1)
     await rig.open()
