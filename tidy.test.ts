@@ -12,8 +12,9 @@ const sources = files.filter((file) => file.endsWith(".ts"))
 
 /** Folders from top to bottom; a folder may import itself and what its entry lists. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  "cluster-tests": ["node", "coordinator", "cql", "storage", "data", "runtime", "bench"],
-  bench: ["node", "coordinator", "cql", "storage", "data", "runtime", "cluster-tests"],
+  "cluster-tests": ["simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "bench"],
+  bench: ["simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "cluster-tests"],
+  simulation: ["node", "coordinator", "cql", "storage", "data", "runtime"],
   node: ["coordinator", "cql", "storage", "data", "runtime"],
   coordinator: ["cql", "data", "runtime"],
   storage: ["data", "runtime"],

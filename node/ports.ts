@@ -1,4 +1,4 @@
-// What a cluster node gets from the world: real in cluster-node.ts, simulated in cluster-tests/simulated/simulated-node.ts.
+// What a cluster node gets from the world: real in cluster-node.ts, simulated in simulation/simulated-node.ts.
 // Nothing else of node/ that a node is wired from knows the time, a socket, a file or chance by another way.
 import type { Audit } from "../coordinator/statements/audit.ts"
 import type { ByteListener } from "../runtime/byte-listener.ts"

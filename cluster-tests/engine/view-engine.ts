@@ -22,7 +22,7 @@ import { readRowView } from "../../coordinator/views/read-row.ts"
 import { TestMetadata } from "../../coordinator/views/testing.ts"
 import type { ViewDefinition } from "../../data/testdata/view-tables.ts"
 import { type BaseRow, RowCollector } from "../simulated/view-oracle.ts"
-import { wholeTable } from "../simulated/cluster.ts"
+import { wholeTable } from "../../simulation/cluster.ts"
 
 const STORE_OPTIONS = { commitlogSegmentBytes: 64 << 10, commitlogSyncPeriodMs: 100, commitlogTotalBytes: 16 << 20 }
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { run as password } from "../../node/password-job.ts"
 import { OPEN } from "../../node/security-settings.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 
 const REPLICATION = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
 const GUARDRAILS = {

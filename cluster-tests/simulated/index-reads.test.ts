@@ -6,7 +6,7 @@ import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { built, everyPage, refuseScans, restartOne, sweep, writeToTwo } from "./index-cluster.ts"
 import { forSeeds } from "./seeds.ts"
 

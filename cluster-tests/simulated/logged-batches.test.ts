@@ -6,8 +6,8 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { testSchema } from "../../coordinator/testing.ts"
-import type { SimulatedCluster as Cluster } from "./cluster.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import type { SimulatedCluster as Cluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const NODES = [1, 2, 3]

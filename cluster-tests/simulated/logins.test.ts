@@ -2,8 +2,8 @@
 import { expect, test } from "vitest"
 import { run as password } from "../../node/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/security-settings.ts"
-import { SimulatedCluster } from "./cluster.ts"
-import { boundValues } from "./simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { boundValues } from "../../simulation/simulated-client.ts"
 
 const SECURITY: SecuritySettings = { ...OPEN, hasLogins: true, hasPermissions: false, superuserPassword: "first", hashRounds: 4 }
 

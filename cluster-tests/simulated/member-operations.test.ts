@@ -6,7 +6,7 @@ import { operationParts } from "../../node/operation-parts.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 
 const ROWS = 40
 

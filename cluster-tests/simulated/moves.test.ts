@@ -14,7 +14,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
-import { SimulatedCluster, wholeTable } from "./cluster.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const ROWS = 200

@@ -5,7 +5,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { everyPage, restartOne } from "./index-cluster.ts"
 import { forSeeds } from "./seeds.ts"
 

@@ -18,8 +18,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { type SimulatedCluster, wholeTable } from "./cluster.ts"
-import type { Environment } from "./environment.ts"
+import { type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import type { Environment } from "../../simulation/environment.ts"
 import { forSeeds } from "./seeds.ts"
 
 const GC_GRACE_SECONDS = 240

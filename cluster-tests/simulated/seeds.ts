@@ -2,7 +2,7 @@
 // from SIMULATION_FIRST_SEED (1) on. What the cluster is like is drawn from the seed as well (environment.ts).
 import { test } from "vitest"
 import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
-import { Environment, type Knobs } from "./environment.ts"
+import { Environment, type Knobs } from "../../simulation/environment.ts"
 
 /** `fixed`: knobs that the test cannot do without. */
 export function forSeeds(name: string, file: string, usual: number, run: (seed: number, environment: Environment) => Promise<void>, fixed: Partial<Knobs> = {}): void {

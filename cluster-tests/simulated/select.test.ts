@@ -3,9 +3,9 @@
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { PATIENT } from "./environment.ts"
+import { PATIENT } from "../../simulation/environment.ts"
 import { forSeeds } from "./seeds.ts"
-import type { ClientOptions, SimulatedClient } from "./simulated-client.ts"
+import type { ClientOptions, SimulatedClient } from "../../simulation/simulated-client.ts"
 
 const STATEMENTS = [
   "SELECT * FROM app.t",

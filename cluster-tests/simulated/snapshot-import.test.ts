@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { type Answer, OPERATIONS, type OperationParts } from "../../node/operations.ts"
 import { operationParts } from "../../node/operation-parts.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 
 const ROWS = 1000
 

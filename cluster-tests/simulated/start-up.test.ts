@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 
 test("nodes that start together are one cluster, each with the number it wished for, and agree on the schema", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 5, schema: testSchema(3) })

@@ -7,8 +7,8 @@ import { insert, testSchema } from "../../coordinator/testing.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/storage-settings.ts"
-import type { ClientResult } from "./simulated-client.ts"
-import { SimulatedCluster } from "./cluster.ts"
+import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
 
 const SEGMENT_BYTES = 64 * 1024
 

@@ -1,15 +1,15 @@
 // One partition of the memory store: plain objects, merged when they are written.
-import { compareDeletions, coveringDeletion, disjointRangeTombstones, strongerDeletion, tombstoneTouches } from "../../data/range-tombstones.ts"
-import { mergeRows } from "../../data/reconcile.ts"
-import type { RowSink, RowView } from "../../data/local-store.ts"
-import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
-import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
-import { rowBytes } from "../../data/row-format.ts"
-import type { TableSchema } from "../../data/schema.ts"
-import type { Token } from "../../data/topology.ts"
-import { mergeEntries } from "../../data/view-entry.ts"
-import { isRowLive } from "../../coordinator/reads/row-liveness.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import { compareDeletions, coveringDeletion, disjointRangeTombstones, strongerDeletion, tombstoneTouches } from "../data/range-tombstones.ts"
+import { mergeRows } from "../data/reconcile.ts"
+import type { RowSink, RowView } from "../data/local-store.ts"
+import type { ClusteringSlice, ReadCommand } from "../data/read-command.ts"
+import type { Deletion, RangeTombstone, Row } from "../data/row.ts"
+import { rowBytes } from "../data/row-format.ts"
+import type { TableSchema } from "../data/schema.ts"
+import type { Token } from "../data/topology.ts"
+import { mergeEntries } from "../data/view-entry.ts"
+import { isRowLive } from "../coordinator/reads/row-liveness.ts"
+import type { Buffer } from "../runtime/pure.ts"
 
 const EVERYTHING: readonly ClusteringSlice[] = [{ start: new Uint8Array(0), startInclusive: true, end: new Uint8Array(0), endInclusive: true }]
 

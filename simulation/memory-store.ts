@@ -3,20 +3,20 @@
 // and calls `reopen`, which reports all obligations again, as replay would.
 //
 // What it does not do: hold files, purge anything, or wait for a disk.
-import { ByteReader } from "../../data/bytes.ts"
-import { indexEntries } from "../../data/index-terms.ts"
+import { ByteReader } from "../data/bytes.ts"
+import { indexEntries } from "../data/index-terms.ts"
 import type {
   ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, RowCursor, RowSink, SegmentHold, StoreEvents, TableStats,
-} from "../../data/local-store.ts"
-import { mutationKey, mutationTokenHigh, mutationTokenLow, visitMutation } from "../../data/mutation.ts"
-import { disjointRangeTombstones, strongerDeletion, coveringDeletion } from "../../data/range-tombstones.ts"
-import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "../../data/row-format.ts"
-import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
-import type { TableId, TableSchema } from "../../data/schema.ts"
-import { compareTokens, rangeContains } from "../../data/token.ts"
-import type { Token, TokenRange } from "../../data/topology.ts"
-import { Buffer, type Maybe, assert } from "../../runtime/pure.ts"
+} from "../data/local-store.ts"
+import { mutationKey, mutationTokenHigh, mutationTokenLow, visitMutation } from "../data/mutation.ts"
+import { disjointRangeTombstones, strongerDeletion, coveringDeletion } from "../data/range-tombstones.ts"
+import { NO_LIMIT, type ReadCommand } from "../data/read-command.ts"
+import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "../data/row-format.ts"
+import type { Deletion, RangeTombstone, Row } from "../data/row.ts"
+import type { TableId, TableSchema } from "../data/schema.ts"
+import { compareTokens, rangeContains } from "../data/token.ts"
+import type { Token, TokenRange } from "../data/topology.ts"
+import { Buffer, type Maybe, assert } from "../runtime/pure.ts"
 import { MemoryPartition } from "./memory-partition.ts"
 
 /** One update of a mutation, decoded. */

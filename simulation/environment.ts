@@ -12,11 +12,11 @@
 //   SIMULATION_SEED=42 SIMULATION_KNOBS="nodes=3 diskStallMs=0" npx vitest run cluster-tests/simulated/counters.test.ts
 //
 // A failure names the knobs, so that one can be turned at a time until it is clear which matters.
-import type { CommitLogSync } from "../../storage/log/commit-log.ts"
-import type { Random } from "../../runtime/random.ts"
-import type { LinkConditions } from "../../runtime/simulated/simulated-network.ts"
-import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { Stalls } from "../../runtime/simulated/stalls.ts"
+import type { CommitLogSync } from "../storage/log/commit-log.ts"
+import type { Random } from "../runtime/random.ts"
+import type { LinkConditions } from "../runtime/simulated/simulated-network.ts"
+import { SimulatedRandom } from "../runtime/simulated/simulated-random.ts"
+import { Stalls } from "../runtime/simulated/stalls.ts"
 import { type ClusterOptions, SimulatedCluster } from "./cluster.ts"
 
 export interface Knobs {

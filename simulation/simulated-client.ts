@@ -1,9 +1,9 @@
 // A client of one simulated node, without bytes on a wire: statements in, results as plain objects out.
-import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
-import type { PreparedDescription, ResultMetadata } from "../../cql/metadata.ts"
-import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply, RequestHandler, SchemaEvent } from "../../cql/request.ts"
-import { ByteWriter } from "../../data/bytes.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { CONSISTENCY, type Consistency, RequestError } from "../cql/errors.ts"
+import type { PreparedDescription, ResultMetadata } from "../cql/metadata.ts"
+import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply, RequestHandler, SchemaEvent } from "../cql/request.ts"
+import { ByteWriter } from "../data/bytes.ts"
+import { Buffer } from "../runtime/pure.ts"
 
 export interface ClientResult {
   readonly kind: "void" | "rows" | "keyspace" | "prepared" | "schema"
