@@ -11,10 +11,10 @@
 // `differs=ID` says that Cassandra answers otherwise, and that COMPAT.md has a line with this ID that says why.
 // `apart=ID` says the same of a case that the oracle leaves out, since it would do Cassandra harm or never give the same twice.
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { Answer, QueryParameters } from "../../cql/protocol/testing.ts"
+import type { Answer, QueryParameters } from "../../cql/protocol/client-side.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { type AnswerText, answerText } from "./answer-text.ts"
-import { type CqlClient, type Login, RefusedError } from "./cql-client.ts"
+import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
+import { type CqlClient, type Login, RefusedError } from "../../simulation/client/cql-client.ts"
 import { type GoldenCase, type GoldenFile, numberOf, statementsOf } from "./golden-file.ts"
 
 export interface BackEnd {

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { answerText } from "./answer-text.ts"
+import { answerText } from "../../simulation/client/answer-text.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 
 test("answers, names, markers and numbers that are too large", async () => {

@@ -9,8 +9,8 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { NodeConfig } from "../../node/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { AnswerText } from "./answer-text.ts"
-import { CqlClient, type Login } from "./cql-client.ts"
+import type { AnswerText } from "../../simulation/client/answer-text.ts"
+import { CqlClient, type Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd, FaultCommands } from "./golden-run.ts"
 
 const SETTLE_STEP_MS = 20

@@ -4,14 +4,14 @@
 import { test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { startCluster } from "../processes/cluster.ts"
-import { Batches } from "./batches.ts"
-import { Counters } from "./counters.ts"
+import { Batches } from "../../simulation/workloads/batches.ts"
+import { Counters } from "../../simulation/workloads/counters.ts"
 import { FAULT_KINDS } from "./faults.ts"
-import { Increments } from "./increments.ts"
-import { Registers } from "./registers.ts"
+import { Increments } from "../../simulation/workloads/increments.ts"
+import { Registers } from "../../simulation/workloads/registers.ts"
 import { FaultRounds } from "./rounds.ts"
-import { Truncations } from "./truncations.ts"
-import type { Workload } from "./workload.ts"
+import { Truncations } from "../../simulation/workloads/truncations.ts"
+import type { Workload } from "../../simulation/workloads/workload.ts"
 
 const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   registers: () => new Registers(),

@@ -11,7 +11,7 @@ import type { Random } from "../../runtime/random.ts"
 import type { TestCluster } from "../processes/cluster.ts"
 import { type FaultKind, makeFault } from "./faults.ts"
 import { RealSession } from "./session.ts"
-import { type Rows, type Session, type Workload, differing } from "./workload.ts"
+import { type Rows, type Session, type Workload, differing } from "../../simulation/workloads/workload.ts"
 
 /** Batches are replayed every ten seconds, and nodes that were away are called again within a few. */
 const CONVERGED_TIMEOUT_MS = 60_000

@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
-import { answerText } from "../cql/answer-text.ts"
-import { type SocketClient, connect } from "../oracle/socket-client.ts"
+import { answerText } from "../../simulation/client/answer-text.ts"
+import { type SocketClient, connect } from "../../simulation/client/socket-client.ts"
 import type { TestCluster } from "../processes/cluster.ts"
-import type { Outcome, Session } from "./workload.ts"
+import type { Outcome, Session } from "../../simulation/workloads/workload.ts"
 
 /** Longer than any fault and any timeout of the servers together. */
 const PATIENCE_MS = 90_000

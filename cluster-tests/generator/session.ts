@@ -1,10 +1,10 @@
 // One keyspace on a server, and what is wrong with its answers. The server is simulated or real: a `Server` asks it.
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
-import { type Answer, type BatchStatement, errorOf } from "../../cql/protocol/testing.ts"
+import { type Answer, type BatchStatement, errorOf } from "../../cql/protocol/client-side.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { type AnswerText, answerText } from "../cql/answer-text.ts"
-import type { CqlClient } from "../cql/cql-client.ts"
+import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
+import type { CqlClient } from "../../simulation/client/cql-client.ts"
 import type { Request, Step } from "./world.ts"
 
 export interface Server {

@@ -7,7 +7,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { connect } from "./socket-client.ts"
+import { connect } from "../../simulation/client/socket-client.ts"
 
 export const CASSANDRA_VERSION = process.env["CASSANDRA_VERSION"] ?? "5.0.6"
 const CACHE = join(import.meta.dirname, "../../node_modules/.cache", `cassandra-${CASSANDRA_VERSION}`)

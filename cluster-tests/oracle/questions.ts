@@ -2,9 +2,9 @@
 // so on both, and so that a run can be written down and asked again.
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
-import { type Answer, type BatchStatement, type QueryParameters, errorOf } from "../../cql/protocol/testing.ts"
-import { type AnswerText, type PreparedAnswer, answerText } from "../cql/answer-text.ts"
-import type { CqlClient } from "../cql/cql-client.ts"
+import { type Answer, type BatchStatement, type QueryParameters, errorOf } from "../../cql/protocol/client-side.ts"
+import { type AnswerText, type PreparedAnswer, answerText } from "../../simulation/client/answer-text.ts"
+import type { CqlClient } from "../../simulation/client/cql-client.ts"
 import type { BackEnd } from "../cql/golden-run.ts"
 import type { Request, Step } from "../generator/world.ts"
 import { USE_KEYSPACE, createKeyspace } from "../generator/world.ts"

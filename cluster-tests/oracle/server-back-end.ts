@@ -1,10 +1,10 @@
 // Golden files on a server that is already there: real Cassandra, or a node of Belvedere's.
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Answer } from "../../cql/protocol/testing.ts"
-import { type AnswerText, answerText } from "../cql/answer-text.ts"
-import type { CqlClient, Login } from "../cql/cql-client.ts"
+import type { Answer } from "../../cql/protocol/client-side.ts"
+import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
+import type { CqlClient, Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd } from "../cql/golden-run.ts"
-import { type SocketClient, connect } from "./socket-client.ts"
+import { type SocketClient, connect } from "../../simulation/client/socket-client.ts"
 
 const SYSTEM = new Set(["system", "system_auth", "system_distributed", "system_schema", "system_traces", "system_views", "system_virtual_schema", "system_metrics"])
 const POLL_MS = 20

@@ -75,7 +75,7 @@ afterAll(async () => {
 
 test("the tarball holds the program and nothing that only tests use", () => {
   expect(packedFiles).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/node/launch.mjs", "dist/node/main.js", "dist/runtime/real/job-worker.js"]))
-  expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|simulated|\.ts$|^node_modules/.test(file))).toEqual([])
+  expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|\.ts$|^node_modules/.test(file))).toEqual([])
 })
 
 test("npx runs the bin under the Node.js that came with the package", async () => {

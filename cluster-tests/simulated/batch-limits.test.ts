@@ -1,6 +1,6 @@
 // Batches that are refused for their size: too long for a golden file.
 import { expect, test } from "vitest"
-import { answerText } from "../cql/answer-text.ts"
+import { answerText } from "../../simulation/client/answer-text.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 
 test("a batch of several partitions above 50 KiB is refused, and nothing of it is written; one of a single partition is not", async () => {

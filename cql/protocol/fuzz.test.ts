@@ -18,7 +18,7 @@ import { setup } from "./testing-server.ts"
 import {
   type Answer, batchFrame, errorOf, executeFrame, frameBytes, openSegments, optionsFrame, parseFrames, prepareFrame, queryFrame, registerFrame, segmentBytes,
   startupFrame,
-} from "./testing.ts"
+} from "./client-side.ts"
 
 const COUNT = Number(process.env["FUZZ_COUNT"] ?? 2000)
 const FIRST_SEED = Number(process.env["FUZZ_SEED"] ?? 1)

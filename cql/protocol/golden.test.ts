@@ -16,7 +16,7 @@ import { bytesOfDump, dissectFrame, dissectSegment } from "./testing-dissect.ts"
 import { setup } from "./testing-server.ts"
 import {
   batchFrame, executeFrame, openSegments, optionsFrame, prepareFrame, queryFrame, registerFrame, segmentBytes, startupFrame,
-} from "./testing.ts"
+} from "./client-side.ts"
 
 const TESTDATA = new URL("testdata/", import.meta.url)
 const VERSIONS = [3, 4, 5]

@@ -5,7 +5,7 @@ import { ERROR_CODE } from "../errors.ts"
 import { type Authenticator, refused } from "./authenticator.ts"
 import { OPCODE } from "./opcode.ts"
 import { only, setup } from "./testing-server.ts"
-import { type Answer, type TestConnection, authResponseFrame, errorOf, optionsFrame, queryFrame, segmentBytes, startupFrame } from "./testing.ts"
+import { type Answer, type TestConnection, authResponseFrame, errorOf, optionsFrame, queryFrame, segmentBytes, startupFrame } from "./client-side.ts"
 
 const CLASS = "org.apache.cassandra.auth.PasswordAuthenticator"
 const authenticator: Authenticator = {

@@ -9,7 +9,7 @@ import { OPCODE } from "./opcode.ts"
 import { METADATA, only, setup } from "./testing-server.ts"
 import {
   type Answer, errorOf, frameBytes, openSegments, optionsFrame, parseFrames, queryFrame, readString, registerFrame, segmentBytes, startupFrame,
-} from "./testing.ts"
+} from "./client-side.ts"
 
 describe("compression", () => {
   const text = "SELECT " + "x".repeat(3000)

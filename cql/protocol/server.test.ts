@@ -10,7 +10,7 @@ import { ID, METADATA, ONE_ROW, only, setup } from "./testing-server.ts"
 import {
   type Answer, batchFrame, errorOf, executeFrame, frameBytes, optionsFrame, prepareFrame, queryFrame, readString, registerFrame,
   segmentBytes, startupFrame,
-} from "./testing.ts"
+} from "./client-side.ts"
 
 describe("negotiation", () => {
   test.each([1, 2])("version %i is refused in a frame of its own version", (version) => {

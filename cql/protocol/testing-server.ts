@@ -4,7 +4,7 @@ import type { ResultMetadata } from "../metadata.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../request.ts"
 import { OPCODE } from "./opcode.ts"
 import { createProtocolServer, type ProtocolServerOptions } from "./server.ts"
-import { type Answer, startupFrame, TestConnection } from "./testing.ts"
+import { type Answer, startupFrame, TestConnection } from "./client-side.ts"
 
 export const ID = Buffer.from("0123456789abcdef")
 export const METADATA: ResultMetadata = {

@@ -1,6 +1,6 @@
-// The golden files' client over a socket.
+// A CqlClient over a socket.
 import { type Socket, createConnection } from "node:net"
-import { CqlClient, type Login } from "../cql/cql-client.ts"
+import { CqlClient, type Login } from "./cql-client.ts"
 
 const NATIVE_PORT = 9042
 

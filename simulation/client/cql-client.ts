@@ -4,7 +4,7 @@ import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { SegmentDecoder } from "../../cql/protocol/segment.ts"
 import {
   type Answer, type BatchStatement, type QueryParameters, authResponseFrame, batchFrame, errorOf, executeFrame, parseFrames, prepareFrame, queryFrame, segmentBytes, startupFrame,
-} from "../../cql/protocol/testing.ts"
+} from "../../cql/protocol/client-side.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
 const FRAME = { version: 5, stream: 1 }

@@ -1,6 +1,6 @@
 // Types and values as they come over the wire, as text: `map<int, text>` and `{1: 'a'}`.
 import { nativeText } from "../../cql/functions/value-text.ts"
-import { readString } from "../../cql/protocol/testing.ts"
+import { readString } from "../../cql/protocol/client-side.ts"
 import type { ByteReader } from "../../data/bytes.ts"
 import type { NativeTypeName } from "../../data/cql-type.ts"
 import { unpackCollection } from "../../data/types/collections.ts"

@@ -20,10 +20,10 @@ export class Counters implements Workload {
     const added = 1 + random.below(5)
     const { kind } = await session.ask(`UPDATE ks.counters SET n = n + ${added} WHERE id = ${id}`)
     this.steps++
-    if (kind === "done") this.#acknowledged[id]! += added
+    if (kind === "done") this.#acknowledged[id] = (this.#acknowledged[id] ?? 0) + added
     else if (kind === "unknown") {
       this.unknown++
-      this.#uncertain[id]! += added
+      this.#uncertain[id] = (this.#uncertain[id] ?? 0) + added
     }
   }
 

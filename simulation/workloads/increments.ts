@@ -32,7 +32,7 @@ export class Increments implements Workload {
 
   async step(client: number, session: Session, random: Random): Promise<void> {
     const lane = client % LANES
-    const row = this.#current[lane]!
+    const row = this.#current[lane] as Row
     const known = this.#known.get(client)
     // Now and then what it believes is refreshed by a serial read, which sees all that was applied before.
     const value = known?.row === row && random.below(5) > 0 ? known.value : await this.#read(row, session)

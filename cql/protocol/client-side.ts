@@ -1,4 +1,4 @@
-// The client's side of the protocol, as far as tests need it: requests as bytes, answers as plain objects, and a
+// The client's side of the protocol, for tests and scenarios: requests as bytes, answers as plain objects, and a
 // connection without a socket.
 import { Buffer, lz4Compress, lz4DecompressInto, snappyCompress, snappyDecompress } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
