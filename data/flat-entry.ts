@@ -35,7 +35,7 @@ const flatViews = new WeakMap<TableSchema, readonly FlatView[] | null>()
 export function flatViewsOf(base: TableSchema): readonly FlatView[] | null {
   let views = flatViews.get(base)
   if (views === undefined) {
-    const made = base.views.map((view) => makeFlatView(base, view))
+    const made = base.immediateViews.map((view) => makeFlatView(base, view))
     views = made.includes(null) ? null : (made as FlatView[])
     flatViews.set(base, views)
   }

@@ -8,6 +8,7 @@ import type { ColumnSchema, IndexDescriptor, IndexSchema, KeyspaceDescriptor, Ke
 import { keyFormsOf } from "./key-forms.ts"
 import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
+import { isImmediate } from "./view-maintenance.ts"
 
 /** As resolved; `views` of a base table are its views' resolved forms. `virtual`: a table without storage. */
 export function resolveTable(descriptor: TableDescriptor, views: readonly TableSchema[] = [], virtual = false): TableSchema {
@@ -27,6 +28,7 @@ export function resolveTable(descriptor: TableDescriptor, views: readonly TableS
     assert(column.id < descriptor.nextColumnId && columnById[column.id] === null, `column id ${column.id} is used once and below the next`)
     columnById[column.id] = column
   }
+  const sortedViews = views.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
     descriptor,
     id: descriptor.id,
@@ -43,7 +45,8 @@ export function resolveTable(descriptor: TableDescriptor, views: readonly TableS
     columnById,
     dropped: droppedCells(descriptor.droppedColumns, columns),
     view: descriptor.view,
-    views: views.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+    views: sortedViews,
+    immediateViews: sortedViews.filter(isImmediate),
     indexes: (descriptor.indexes ?? []).map((index) => resolveIndex(descriptor, index)),
     options: descriptor.options,
     compareClustering: clusteringComparator(clustering, descriptor.view?.equalForms),

@@ -66,10 +66,24 @@ export interface TableOptions {
   readonly extensions: Readonly<Record<string, string>>
 }
 
+/** When a view is brought up to date. */
+export interface ViewMaintenance {
+  readonly refresh: "immediate" | "on_demand" | { readonly everySeconds: number }
+  readonly isSynchronous: boolean
+  /** Not filled, and not updated, until its first REFRESH. */
+  readonly isDeferred: boolean
+  /** Readers are warned when the last refresh is older; 0: never. */
+  readonly maxStalenessSeconds: number
+  /** When writes stopped updating it, or its build began; since 1970. Meaningless while it is immediate. */
+  readonly sinceSeconds: number
+}
+
 /** How a view re-keys its base table. Columns of the base are named by their ids there. */
 export interface ViewDescriptor {
   readonly baseTable: TableId
   readonly includeAllColumns: boolean
+  /** Absent: immediate and asynchronous. */
+  readonly maintenance?: ViewMaintenance
   /** The WHERE clause as CQL text, normalised. */
   readonly whereClause: string
   /** Every primary key column of the view in key order (partition key, then clustering): the base column it holds. */
@@ -284,6 +298,8 @@ export interface TableSchema {
   readonly view: ViewDescriptor | null
   /** The views of this table, by name. */
   readonly views: readonly TableSchema[]
+  /** Those of them that every write updates; the others wait for a refresh. */
+  readonly immediateViews: readonly TableSchema[]
   /** By name. */
   readonly indexes: readonly IndexSchema[]
   readonly options: TableOptions

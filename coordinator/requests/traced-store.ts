@@ -16,7 +16,7 @@ export interface ReadCounts {
 
 /** `tables`: of the mutation; null: not known. `derives`: views are told of what changes. */
 export function tracedApply<T>(trace: Trace, tables: readonly (TableSchema | null)[], derives: boolean, apply: () => Maybe<T>): Maybe<T> {
-  if (derives && tables.some((table) => table !== null && table.views.length > 0)) trace.event("Creating materialized view mutations from base table replica")
+  if (derives && tables.some((table) => table !== null && table.immediateViews.length > 0)) trace.event("Creating materialized view mutations from base table replica")
   trace.event("Appending to commitlog")
   return whenDone(apply(), () => {
     for (const table of tables) if (table !== null) trace.event(`Adding to ${table.name} memtable`)

@@ -53,7 +53,7 @@ class PlainDerivation {
   derive(base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void {
     const snapshot = this.#current()
     if (!allReplicasTell(snapshot, base.keyspace) && !isTeller(this.#self, snapshot, base.keyspace, merged.token)) return
-    for (const view of base.views) {
+    for (const view of base.immediateViews) {
       for (const viewKey of keysToNotify(base, view, existing, incoming, merged)) this.#notify(base, view, merged, viewKey, out)
     }
   }

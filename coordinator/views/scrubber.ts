@@ -119,7 +119,7 @@ export class Scrubber {
 
   async #look(): Promise<void> {
     const { keyspaces } = this.#options.metadata.current().schema
-    const bases = [...keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ views }) => views.length > 0)
+    const bases = [...keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ immediateViews }) => immediateViews.length > 0)
     for (const { id } of bases) {
       if (this.#isStopped) return
       try {
@@ -136,7 +136,7 @@ export class Scrubber {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
     const base = snapshot.schema.tableById(id)
-    if (base === null || scrubObstacle(snapshot, base.views) !== null) return
+    if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
     const changes = this.#changes(base)
     if (this.#seen.get(id) === changes) return
     const counts = noCounts()
@@ -150,7 +150,7 @@ export class Scrubber {
       return goesOn()
     }
     for (const range of this.#options.store().scrub?.lateRanges(id) ?? []) this.#options.store().scrub?.forgetLate(id, range)
-    if (!(await scrubShare(self, snapshot, base, base.views, this.#walk, { mends: true, counts, from, page }))) return
+    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.#walk, { mends: true, counts, from, page }))) return
     // A pass that went on from somewhere, or could not compare everything, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
     this.#tell(base, counts)
@@ -159,7 +159,7 @@ export class Scrubber {
 
   #changes(base: TableSchema): number {
     const { scrub } = this.#options.store()
-    return [base, ...base.views].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#returns)
+    return [base, ...base.immediateViews].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#returns)
   }
 
   #record(base: TableSchema): ScrubRecord {

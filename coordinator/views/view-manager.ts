@@ -86,7 +86,7 @@ export class ViewManager {
   owed(base: TableId): readonly Token[] | "all" {
     const { self, metadata } = this.#options
     const { schema, viewBuilds } = metadata.current()
-    const views = schema.tableById(base)?.views ?? []
+    const views = schema.tableById(base)?.immediateViews ?? []
     if (!this.#open || views.some((view) => viewBuilds.get(view.id)?.get(self) !== "SUCCESS")) return "all"
     return this.#outbox.owedOf(base)
   }

@@ -1,7 +1,9 @@
 // The WITH clause of CREATE TABLE and CREATE MATERIALIZED VIEW as DESCRIBE prints it.
 import type { TableOptions, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { formatDouble } from "../schema/properties.ts"
+import { maintenanceTexts } from "../schema/view-maintenance.ts"
 import { quoteString } from "../statements/term-text.ts"
 
 /** Quoted keys and values, sorted by key. */
@@ -20,7 +22,7 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)
-  else options.push(...storedOptions(table.options, table.view !== null))
+  else options.push(...storedOptions(table.options, table.view !== null), ...maintenanceTexts(maintenanceOf(table)))
   return ` WITH ${options.join("\n    AND ")};`
 }
 

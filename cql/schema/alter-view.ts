@@ -1,19 +1,24 @@
 // ALTER and DROP MATERIALIZED VIEW.
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
+import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, DropViewStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, withoutTable } from "./edit.ts"
 import { alteredOptions } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
+import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 
-export function alterView(statement: AlterViewStatement, session: string | null): SchemaPlan["transform"] {
+export function alterView(statement: AlterViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, session)
-  return (schema, descriptor) => {
+  return (schema, descriptor, nowMicros) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
-    const options = alteredOptions(found.view.options, statement.properties)
+    const options = alteredOptions(found.view.options, withoutMaintenance(statement, functions).properties)
+    if (statement.properties.some(({ name }) => name === "build")) {
+      throw new InvalidRequestError("Cannot alter build: REFRESH MATERIALIZED VIEW fills a view that is deferred")
+    }
     if (options.gcGraceSeconds === 0) {
       throw new InvalidRequestError(`Cannot alter gc_grace_seconds of a materialized view to 0, ${LOW_GC_GRACE}`)
     }
@@ -22,7 +27,8 @@ export function alterView(statement: AlterViewStatement, session: string | null)
         "Forbidden default_time_to_live detected for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table. default_time_to_live must be set to zero, see CASSANDRA-12868 for more information",
       )
     }
-    const next = withKeyspace(descriptor, withTables(found.keyspace, { ...found.view, options }))
+    const view = withMaintenance({ ...found.view, options }, statement.properties, nowMicros)
+    const next = withKeyspace(descriptor, withTables(found.keyspace, view))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name)
   }
 }

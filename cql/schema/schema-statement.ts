@@ -46,7 +46,7 @@ function transformOf(statement: SchemaStatement, keyspace: string | null, functi
     case "createView":
       return createView(statement, keyspace, functions)
     case "alterView":
-      return alterView(statement, keyspace)
+      return alterView(statement, keyspace, functions)
     case "dropView":
       return dropView(statement, keyspace)
     case "createType":

@@ -21,6 +21,7 @@ import { isCounter, referencesDuration } from "./types.ts"
 import { ViewColumns } from "./view-columns.ts"
 import { correctedView, viewText } from "./view-correction.ts"
 import { type WhereScope, viewWhere } from "./view-where.ts"
+import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 
 /** A write may have to tell two to the power of so many keys. */
 const MAX_NEW_KEY_COLUMNS = 4
@@ -50,7 +51,8 @@ export function createView(statement: CreateViewStatement, session: string | nul
       throw new AlreadyExistsError(keyspaceName, name, `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`)
     }
     const input = { statement, base, scope: { schema, nowMicros, functions }, id: descriptor.nextTableId, newUuid }
-    const view = buildAny(input)
+    const built = buildAny({ ...input, statement: withoutMaintenance(statement, functions) })
+    const view = withMaintenance(built, statement.properties, nowMicros)
     const next = { ...withKeyspace(descriptor, withTables(keyspace, view)), nextTableId: descriptor.nextTableId + 1 }
     return changed(next, "CREATED", "TABLE", keyspaceName, name)
   }

@@ -63,3 +63,9 @@ function parseUnits(text: string): Parts | null {
   }
   return parts
 }
+
+/** A span of time in milliseconds. Null when the text is no duration, or has months, which have no fixed length. */
+export function durationMs(text: string): number | null {
+  const value = parseDuration(text)
+  return value === null || value.months !== 0 ? null : value.days * 86_400_000 + Number(value.nanoseconds) / 1e6
+}

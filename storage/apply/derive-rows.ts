@@ -108,7 +108,7 @@ export function deriveMutation(bytes: Buffer, tables: ReadonlyMap<TableId, Table
   let update = keyEnd(bytes, 0)
   for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(bytes.readUInt32BE(update)) as TableStore
-    if (table.schema.views.length > 0 && !deriveFlat(bytes, update, table, tables, derive, out)) {
+    if (table.schema.immediateViews.length > 0 && !deriveFlat(bytes, update, table, tables, derive, out)) {
       const derivation = new UpdateDerivation(table, keyOf(bytes), tokenOf(bytes), decodeUpdate(bytes, update, table), derive, out)
       derivation.writtenRows()
       if (covered !== null && derivation.coveredRows(null, covered) !== null) return false
@@ -155,7 +155,7 @@ export function addMissingForDerive(bytes: Buffer, tables: ReadonlyMap<TableId, 
   let update = keyEnd(bytes, 0)
   for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(bytes.readUInt32BE(update)) as TableStore
-    if (table.schema.views.length > 0 && table.sstables.length > 0) {
+    if (table.schema.immediateViews.length > 0 && table.sstables.length > 0) {
       const { deletion, rows, tombstones } = decodeUpdate(bytes, update, table)
       const written = rows.map(({ clustering }) => ({ start: clustering, startInclusive: true, end: clustering, endInclusive: true }))
       const slices = deletion !== null ? EVERY_ROW : [...tombstones, ...written]

@@ -144,7 +144,7 @@ export class LargeDeletions {
     const { table, deletion, derive } = work
     // Truncated or dropped meanwhile.
     if (!table.withheld.has(deletion)) return false
-    if (table.schema.views.length > 0) {
+    if (table.schema.immediateViews.length > 0) {
       this.#derived.reset()
       const after = deriveShare(table, deletion, work.after, derive, this.#derived, this.#share)
       if (this.#derived.size > 0) this.#record(this.#mutationOfNothing(deletion.key))

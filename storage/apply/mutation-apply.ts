@@ -27,7 +27,7 @@ export function checkMutation(bytes: Buffer, at: number, tables: ReadonlyMap<Tab
     if (update + UPDATE_HEADER_BYTES + 4 > end || updateEnd(bytes, update) > end) new ByteReader(bytes, update).fail("an update within its mutation")
     const table = tables.get(readUint32(bytes, update))
     if (table === undefined) throw new UnknownTableError(readUint32(bytes, update), "a mutation")
-    if (table.schema.views.length > 0) hasViews = true
+    if (table.schema.immediateViews.length > 0) hasViews = true
     checkItems(bytes, itemsAt(bytes, update), updateEnd(bytes, update))
     update = updateEnd(bytes, update)
   }

@@ -1,0 +1,79 @@
+// The options of a view that say when it is brought up to date: synchronous_updates, refresh, max_staleness and build.
+import type { TableDescriptor, ViewMaintenance } from "../../data/schema.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { ConfigurationError } from "../errors.ts"
+import type { FunctionContext } from "../functions/context.ts"
+import type { Property } from "../language/ast-schema.ts"
+import { durationMs } from "../statements/duration-text.ts"
+import { Properties } from "./properties.ts"
+
+const NAMES: ReadonlySet<string> = new Set(["synchronous_updates", "refresh", "max_staleness", "build"])
+const UNITS = [["d", 86_400], ["h", 3600], ["m", 60]] as const
+
+/** The statement without these options. With Cassandra's rules they stay in it, to be refused as unknown. */
+export function withoutMaintenance<T extends { readonly properties: readonly Property[] }>(statement: T, functions: FunctionContext): T {
+  if (functions.hasViewExtensions !== true) return statement
+  return { ...statement, properties: statement.properties.filter(({ name }) => !NAMES.has(name)) }
+}
+
+/** The view with those of these options that `properties` has. Throws ConfigurationError, SyntaxError. */
+export function withMaintenance(table: TableDescriptor, properties: readonly Property[], nowMicros: number): TableDescriptor {
+  const own = properties.filter(({ name }) => NAMES.has(name))
+  if (own.length === 0 || table.view === null) return table
+  const given = new Properties(own, NAMES)
+  const before = maintenanceOf(table)
+  const refresh = refreshOption(own.find(({ name }) => name === "refresh")) ?? before.refresh
+  const staleness = given.text("max_staleness")
+  const keptStaleness = refresh === "immediate" ? 0 : before.maxStalenessSeconds
+  const maintenance: ViewMaintenance = {
+    refresh,
+    isSynchronous: given.boolean("synchronous_updates") ?? before.isSynchronous,
+    isDeferred: buildOption(given.text("build")) ?? before.isDeferred,
+    maxStalenessSeconds: staleness === undefined ? keptStaleness : seconds("max_staleness", staleness, 0),
+    sinceSeconds: before.refresh === "immediate" && refresh !== "immediate" ? Math.floor(nowMicros / 1e6) : before.sinceSeconds,
+  }
+  if (refresh !== "immediate" && maintenance.isSynchronous) throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
+  if (refresh === "immediate" && maintenance.maxStalenessSeconds > 0) {
+    throw new ConfigurationError("max_staleness needs refresh = 'on_demand' or refresh = {'every': ...}")
+  }
+  return { ...table, view: { ...table.view, maintenance } }
+}
+
+/** The options that differ from their defaults, as DESCRIBE prints them. */
+export function maintenanceTexts({ refresh, isSynchronous, isDeferred, maxStalenessSeconds }: ViewMaintenance): string[] {
+  const texts: string[] = []
+  if (isDeferred) texts.push("build = 'deferred'")
+  if (maxStalenessSeconds > 0) texts.push(`max_staleness = '${secondsText(maxStalenessSeconds)}'`)
+  if (refresh === "on_demand") texts.push("refresh = 'on_demand'")
+  else if (refresh !== "immediate") texts.push(`refresh = {'every': '${secondsText(refresh.everySeconds)}'}`)
+  if (isSynchronous) texts.push("synchronous_updates = true")
+  return texts
+}
+
+/** A duration in the largest unit that divides it. */
+export function secondsText(total: number): string {
+  const [unit, size] = UNITS.find(([, each]) => total % each === 0) ?? ["s", 1]
+  return `${total / size}${unit}`
+}
+
+function refreshOption(property: Property | undefined): ViewMaintenance["refresh"] | undefined {
+  if (property === undefined) return undefined
+  const { value } = property
+  const word = value.kind === "text" ? value.text.toLowerCase() : null
+  if (word === "immediate" || word === "on_demand") return word
+  const only = value.kind === "map" && value.entries.length === 1 ? value.entries[0] : undefined
+  if (only?.key === "every") return { everySeconds: seconds("every", only.value, 1) }
+  throw new ConfigurationError("Invalid value for refresh: expected 'immediate', 'on_demand' or a schedule such as {'every': '1h'}")
+}
+
+function buildOption(text: string | undefined): boolean | undefined {
+  if (text === undefined) return undefined
+  if (!/^(immediate|deferred)$/i.test(text)) throw new ConfigurationError("Invalid value for build: expected 'immediate' or 'deferred'")
+  return text.toLowerCase() === "deferred"
+}
+
+function seconds(name: string, text: string, least: number): number {
+  const ms = durationMs(text)
+  if (ms !== null && ms % 1000 === 0 && ms >= least * 1000) return ms / 1000
+  throw new ConfigurationError(`Invalid value '${text}' for ${name}: expected whole seconds, at least ${least}, such as '30s', '1h' or '7d'`)
+}
