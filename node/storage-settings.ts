@@ -21,6 +21,13 @@ export interface StorageSettings {
   readonly compactionThroughputBytes: number
   /** What this node sends in a second to those that copy its rows; 0: no limit. */
   readonly streamThroughputBytes: number
+  /** A node that has been away for longer, or for which more is kept, gets no more hints. */
+  readonly maxHintWindowMs: number
+  readonly maxHintsBytesPerHost: number
+  /** Of commit log that is kept for the views of nodes that are away. */
+  readonly maxViewBacklogBytes: number
+  /** What a busy node sends to those that were away; 0: no limit. */
+  readonly catchUpRowsPerSecond: number
 }
 
 const MEBIBYTE = 1024 * 1024
@@ -42,6 +49,10 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
   concurrentCompactors: DEFAULT_STORE_OPTIONS.concurrentCompactors,
   compactionThroughputBytes: DEFAULT_STORE_OPTIONS.compactionThroughputBytes,
   streamThroughputBytes: 64 * MEBIBYTE,
+  maxHintWindowMs: 3 * 3_600_000,
+  maxHintsBytesPerHost: 1024 * MEBIBYTE,
+  maxViewBacklogBytes: 1024 * MEBIBYTE,
+  catchUpRowsPerSecond: 5000,
 }
 
 /** As commander names the options that `addStorageOptions` adds. */
@@ -57,6 +68,10 @@ export interface StorageWords {
   readonly concurrentCompactors: number
   readonly compactionThroughput: number
   readonly streamThroughputOutbound: number
+  readonly maxHintWindow: number
+  readonly maxHintsSizePerHost: number
+  readonly maxViewBacklogSize: number
+  readonly catchUpRate: number
 }
 
 /** `integer` makes a parser of whole numbers within bounds. */
@@ -76,6 +91,10 @@ export function addStorageOptions(command: Command, integer: (least: number, mos
     .option("--concurrent-compactors <count>", "compactions that run at once, each on a thread of its own", integer(1, 64), defaults.concurrentCompactors)
     .option("--compaction-throughput <mebibytes>", "what all compactions read in a second; 0: no limit", integer(0, 1_048_576), defaults.compactionThroughputBytes / MEBIBYTE)
     .option("--stream-throughput-outbound <mebibytes>", "what a node sends in a second to those that copy its rows; 0: no limit", integer(0, 1_048_576), defaults.streamThroughputBytes / MEBIBYTE)
+    .option("--max-hint-window <ms>", "a node that is away for longer gets no more hints", integer(0, 2 ** 40), defaults.maxHintWindowMs)
+    .option("--max-hints-size-per-host <mebibytes>", "hints kept for one node; 0: no limit", integer(0, 1_048_576), defaults.maxHintsBytesPerHost / MEBIBYTE)
+    .option("--max-view-backlog-size <mebibytes>", "commit log kept for views of nodes that are away", integer(1, 1_048_576), defaults.maxViewBacklogBytes / MEBIBYTE)
+    .option("--catch-up-rate <rows>", "what a busy node sends in a second to those that were away; 0: no limit", integer(0, 1e9), defaults.catchUpRowsPerSecond)
 }
 
 export function storageSettings(words: StorageWords): StorageSettings {
@@ -91,6 +110,10 @@ export function storageSettings(words: StorageWords): StorageSettings {
     concurrentCompactors: words.concurrentCompactors,
     compactionThroughputBytes: words.compactionThroughput * MEBIBYTE,
     streamThroughputBytes: words.streamThroughputOutbound * MEBIBYTE,
+    maxHintWindowMs: words.maxHintWindow,
+    maxHintsBytesPerHost: words.maxHintsSizePerHost * MEBIBYTE,
+    maxViewBacklogBytes: words.maxViewBacklogSize * MEBIBYTE,
+    catchUpRowsPerSecond: words.catchUpRate,
   }
 }
 
@@ -123,5 +146,7 @@ export function storageSettingRows(settings: StorageSettings): [string, string][
     ["commit_failure_policy", settings.commitFailurePolicy], ["disk_failure_policy", settings.diskFailurePolicy],
     ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`], ["concurrent_compactors", `${settings.concurrentCompactors}`],
     ["compaction_throughput", `${settings.compactionThroughputBytes / MEBIBYTE}MiB/s`], ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
+    ["max_hint_window", `${settings.maxHintWindowMs}ms`], ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
+    ["max_view_backlog_size", `${settings.maxViewBacklogBytes / MEBIBYTE}MiB`], ["catch_up_rate", `${settings.catchUpRowsPerSecond}`],
   ]
 }

@@ -6,6 +6,9 @@
 // 4. Coordinator, views and protocol are built on it.
 //
 // Nothing runs yet when `wireNode` has resolved: start-node.ts starts it.
+import { BacklogPace, type Pace } from "../coordinator/requests/backlog-pace.ts"
+import { OPERATION } from "../coordinator/requests/request-latencies.ts"
+import { DirtyWork } from "../coordinator/views/dirty-work.ts"
 import { compileStatement } from "../cql/compile.ts"
 import type { FunctionContext } from "../cql/functions/context.ts"
 import { type ProtocolServer, createProtocolServer } from "../cql/protocol/server.ts"
@@ -96,6 +99,7 @@ interface StorageParts {
   readonly local: TimedStore
   readonly views: ViewManager
   readonly hints: Hints
+  readonly pace: Pace
   readonly repairRecords: RepairRecords
 }
 
@@ -103,6 +107,7 @@ interface RequestParts extends RepairingParts {
   readonly coordinator: NodeCoordinator
   readonly mover: Mover
   readonly scrubber: Scrubber
+  readonly dirtyWork: DirtyWork
   readonly executor: StatementExecutor
   /** What clients talk to. */
   readonly handler: RequestHandler
@@ -158,7 +163,8 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     stopTransports: () => (parts?.isReady === true ? events.stopTransports(parts) : ports.exit(EXIT_CODE)), exit: ports.exit,
   })
   const cluster = wireCluster(base, membership, failures, wired, events)
-  const storage = await wireStorage(base, cluster, failures)
+  const pace = new BacklogPace(ports.clock, config.storage.catchUpRowsPerSecond, () => requestCount(wired()))
+  const storage = await wireStorage(base, cluster, failures, pace)
   const requests = wireRequests(base, cluster, storage)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
@@ -207,10 +213,12 @@ function wireCluster(base: Base, { self, state, unfinished }: Membership, failur
   return { self, router, metadata, voided, waiting, heartbeats, diskAge }
 }
 
-async function wireStorage(base: Base, { self, router, metadata, voided, waiting, heartbeats }: ClusterParts, failures: FailurePolicy): Promise<StorageParts> {
+async function wireStorage(base: Base, { self, router, metadata, voided, waiting, heartbeats }: ClusterParts, failures: FailurePolicy, pace: Pace): Promise<StorageParts> {
   const { ports, config, log, identity, bugs } = base
   const { clock, disk, jobs } = ports
   const views: ViewManager = new ViewManager({
+    maxSegments: Math.ceil(config.storage.maxViewBacklogBytes / config.storage.commitlogSegmentSizeBytes),
+    dirtyFile: stateFile(disk, config.dataDirectory, "dirty"), pace,
     self, incarnation: identity.incarnation, router, metadata, liveness: heartbeats, clock, voided, waiting, store: () => local, log: (line) => log.info(line), reportBug: bugs.report,
     ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
   })
@@ -230,9 +238,10 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
   const local: TimedStore = new TimedStore(store, clock, router.tracing, (id) => metadata.current().schema.tableById(id))
   const hints = new Hints({
     disk, clock, directory: `${config.dataDirectory}/hints`, metadata, liveness: heartbeats, log: (line) => log.warn(line), diskFailed: failures.diskFailed,
+    pace, maxWindowMs: config.storage.maxHintWindowMs, maxBytesPerPeer: config.storage.maxHintsBytesPerHost || Infinity,
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
   })
-  return { failures, store, local, views, hints, repairRecords }
+  return { failures, store, local, views, hints, pace, repairRecords }
 }
 
 function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
@@ -273,8 +282,9 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   })
   const scrubber = new Scrubber({
     self, incarnation: base.identity.incarnation, router, metadata, liveness: heartbeats, voided, clock, store: () => local, log: (line) => base.log.info(line), reportBug: bugs.report,
-    read: (command, consistency, sink, completion) => coordinator.read(command, consistency, sink, completion), file: scrubFile(base),
+    read: (command, consistency, sink, completion) => coordinator.read(command, consistency, sink, completion), file: scrubFile(base), pace: storage.pace,
   })
+  const dirtyWork = new DirtyWork({ metadata, liveness: heartbeats, clock, views, scrubs: scrubber.dirty, log: (line) => base.log.info(line), reportBug: bugs.report })
   const functions = functionContext(base)
   const { security = OPEN } = config
   const logins = security.hasLogins ? new Logins({ metadata, clock, jobs: ports.passwordJobs, random: random.child("logins"), log: base.log, settings: security, ...(ports.audit === undefined ? {} : { audit: ports.audit }) }) : null
@@ -296,7 +306,17 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     reportBug: bugs.report, authenticator: logins,
     maxConnections: security.maxConnections, maxConnectionsPerAddress: security.maxConnectionsPerAddress, overLimit: (line) => base.log.warn(line),
   })
-  return { coordinator, mover, scrubber, ...repairing, executor, handler, protocol, logins, system, timeouts }
+  return { coordinator, mover, scrubber, dirtyWork, ...repairing, executor, handler, protocol, logins, system, timeouts }
+}
+
+/** Clients' requests to this node and writes to its tables. Not local reads and view entries: a backlog makes those itself. */
+function requestCount({ metadata, executor, local }: NodeParts): number {
+  let count = 0
+  for (const { id, kind } of storedTables(metadata.current())) {
+    for (const latency of executor.latencies.of(id) ?? []) count += latency.count
+    if (kind === "table") count += local.of(id)?.latencies[OPERATION.write].count ?? 0
+  }
+  return count
 }
 
 /** Of all tables' files. Reads nothing from the disk. */

@@ -13,3 +13,8 @@ export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string
   }
   return ownership
 }
+
+/** The nodes that get writes of some range of the keyspace. */
+export function ownersOf(snapshot: Snapshot, keyspace: string): number[] {
+  return [...new Set(snapshot.ranges(keyspace).flatMap(({ placement }) => placement.write))]
+}

@@ -22,6 +22,7 @@ import { type Disk, DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { Pace } from "../requests/backlog-pace.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import { UndeliverableError } from "../requests/failure.ts"
 import { isVoid } from "../writes/local-writes.ts"
@@ -42,6 +43,7 @@ export interface HintDeliveryOptions {
   readonly log: (line: string) => void
   readonly diskFailed: (error: DiskError) => void
   readonly deliver: DeliverHint
+  readonly pace: Pace
   /** What is buffered goes to its files. */
   readonly writeOut: () => void
   readonly isStopped: () => boolean
@@ -93,6 +95,7 @@ export class HintDelivery {
         // A torn tail: the file ends here.
         if (end === file.deliveredTo) break
         file.deliveredTo = end
+        if (end < content.length) await this.#options.pace.take(AT_A_TIME)
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error

@@ -16,6 +16,7 @@ import { type Disk, DiskError } from "../../runtime/disk.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, type Maybe } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import { NO_PACE, type Pace } from "../requests/backlog-pace.ts"
 import type { HintSink } from "../requests/coordinator-deps.ts"
 import { type DeliverHint, HintDelivery } from "./hint-delivery.ts"
 import { HINT_HEADER_SIZE, type HintHeader, decodeHintHeader } from "./hint-file.ts"
@@ -33,6 +34,7 @@ export interface HintsOptions {
   readonly diskFailed: (error: DiskError) => void
   readonly maxBytesPerPeer?: number
   readonly maxWindowMs?: number
+  readonly pace?: Pace
   readonly intervalMs?: number
   /** `store` waits for the disk: with commitlog_sync batch and group. */
   readonly syncsBeforeAck?: boolean
@@ -156,8 +158,8 @@ export class Hints implements HintSink {
 
   /** Delivers from now on. */
   start(deliver: DeliverHint): void {
-    const { disk, clock, metadata, log, diskFailed } = this.#options
-    this.#delivery = new HintDelivery({ disk, clock, metadata, log, diskFailed, deliver, writeOut: () => this.writeOut(), isStopped: () => this.#stopped })
+    const { disk, clock, metadata, log, diskFailed, pace = NO_PACE } = this.#options
+    this.#delivery = new HintDelivery({ disk, clock, metadata, log, diskFailed, deliver, pace, writeOut: () => this.writeOut(), isStopped: () => this.#stopped })
     this.#tick()
   }
 

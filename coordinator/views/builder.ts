@@ -9,6 +9,7 @@
 // What it does not do: resume. A build that a restart interrupted begins again.
 import type { LocalStore, RowView } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { unwrap } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { keysToNotify } from "../../data/view-entry.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -16,6 +17,8 @@ import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
+import { NO_PACE, type Pace } from "../requests/backlog-pace.ts"
 import { allReplicasTell } from "./base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
 import type { Outbox } from "./outbox.ts"
@@ -106,10 +109,24 @@ export class ViewBuilder {
     return true
   }
 
+  /** Owes the view this node's rows in these buckets once more. True when all is acknowledged. */
+  async tellAgain(view: TableSchema, buckets: Buckets, pace: Pace, goesOn: () => boolean): Promise<boolean> {
+    const base = this.#options.metadata.current().schema.tableById(view.view?.baseTable ?? 0)
+    if (base === null) return false
+    // Once told to stop it stays so: a part has been left unfinished.
+    let isWhole = true
+    const parts = this.#ownedRanges(base).flatMap(({ range }) => unwrap(range)).flatMap((range) => partsWithin(range, buckets))
+    for (const part of parts) if (isWhole) await this.#buildRange(base, view, part, () => (isWhole &&= goesOn()), pace)
+    return isWhole
+  }
+
   /** Resolves with the number of rows once all obligations of the range are discharged. */
-  async #buildRange(base: TableSchema, view: TableSchema, range: TokenRange, goesOn: () => boolean): Promise<number> {
+  async #buildRange(base: TableSchema, view: TableSchema, range: TokenRange, goesOn: () => boolean, pace = NO_PACE): Promise<number> {
     const work = new OpenWork(base, view, this.#options.outbox)
+    let paid = 0
     const pause = async (): Promise<boolean> => {
+      await pace.take(work.rows - paid)
+      paid = work.rows
       await work.below(MAX_OPEN)
       return goesOn()
     }

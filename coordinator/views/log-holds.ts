@@ -24,6 +24,10 @@ export class LogHolds {
     this.#clock = clock
   }
 
+  get segments(): Iterable<number> {
+    return this.#bySegment.keys()
+  }
+
   /** The obligation has a record at the position. */
   keep(obligation: Obligation, position: LogPosition): void {
     const { hold } = obligation

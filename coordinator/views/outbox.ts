@@ -14,7 +14,7 @@
 // What state an obligation is in is said in outbox-obligation.ts, and where it is meanwhile in target-queue.ts; 2 and 3 are
 // outbox-sender.ts's.
 //
-// INVARIANT: an obligation is here, or every owner of its view key acknowledged a state at least as new as the one it
+// INVARIANT: an obligation is here or in a dirty range, or every owner of its view key acknowledged a state at least as new as the one it
 // was made for. INVARIANT: some log segment that is held has a record of every obligation here that has a record, and a durable
 // one if one of its records is durable. Order of sending is irrelevant.
 //
@@ -31,7 +31,7 @@ import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Trace } from "../requests/trace.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
 import { type ObligationFields, baseOf, checkObligation, encodeObligation, isSelfWritten, keyEndOf, keyStart, nameOf, tokenHighOf, tokenLowOf, viewOf } from "./obligation.ts"
-import { Overflow } from "./overflow.ts"
+import { type Backlog, Overflow } from "./overflow.ts"
 import { LogHolds } from "./log-holds.ts"
 import { Obligation } from "./outbox-obligation.ts"
 import { RESEND_AFTER_MS } from "./outbox-batch.ts"
@@ -63,6 +63,7 @@ export interface OutboxOptions {
   readonly delivery: Delivery
   /** Obligations kept in memory. */
   readonly maxOpen: number
+  readonly backlog: Backlog
 }
 
 type BuiltObligation = Pick<ObligationFields, "base" | "view" | "key" | "clustering" | "viewKey">
@@ -86,7 +87,7 @@ export class Outbox {
   constructor(options: OutboxOptions) {
     this.#options = options
     this.#maxOpen = options.maxOpen
-    this.#overflow = new Overflow(options.store)
+    this.#overflow = new Overflow(options.store, options.backlog)
     this.#holds = new LogHolds(options.store, options.clock)
     this.#sender = new OutboxSender(options, { left: () => this.#pumpSoon(), nothingToTell: (obligation) => this.#discharge(obligation) })
   }
@@ -169,12 +170,19 @@ export class Outbox {
     this.#overflow.readNext((node) => liveness.isAlive(node), (bytes, position) => this.#addAgain(bytes, position), () => this.#makeUseOfRoom())
   }
 
-  /** Lets go of what waits for nobody but owners that are down, as far as it takes more than its share of the room. */
-  #park(): void {
+  /** Owners that are down cost a bounded part of the log. */
+  #boundLog(): void {
+    if (this.#stopped || this.size === 0 || !this.#overflow.isOverLimit(this.#holds.segments)) return
+    this.#park(0)
+    this.#overflow.collapseNext((node) => this.#isUp(node), () => this.#boundLog())
+  }
+
+  /** Lets go of what waits for nobody but owners that are down, while more than `kept` are in memory. */
+  #park(kept: number): void {
     let left = MAX_PARKED_PER_TURN
     for (const queue of this.#queues.values()) {
       if (this.#isUp(queue.target)) continue
-      for (let tries = queue.length; tries > 0 && left > 0 && this.#byName.size > this.#maxOpen / 4; tries--, left--) {
+      for (let tries = queue.length; tries > 0 && left > 0 && this.#byName.size > kept; tries--, left--) {
         const obligation = queue.take()
         if (obligation === null) break
         if (!obligation.isOwedTo(queue.target)) continue
@@ -310,7 +318,7 @@ export class Outbox {
         left--
       }
     }
-    if (this.#byName.size > this.#maxOpen / 4) this.#park()
+    if (this.#byName.size > this.#maxOpen / 4) this.#park(this.#maxOpen / 4)
     if (left <= 0 && !this.#sender.hasSealed) this.#pumpSoon()
     else this.#sender.send(this.#queues.values())
   }
@@ -372,6 +380,7 @@ export class Outbox {
 
   /** Entries that were not answered in time, or were refused, wait for their owner again. */
   #sweep(): void {
+    this.#boundLog()
     this.#makeUseOfRoom()
     const nowMs = this.#options.clock.monotonicMs()
     for (const queue of this.#queues.values()) {

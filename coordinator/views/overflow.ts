@@ -7,8 +7,28 @@
 // When there is room the oldest segment with untold ones, or with some that are parked for an owner that is up by now, is
 // read, and all its obligations are owed once more, also those that were discharged long since: telling twice changes nothing.
 //
-// INVARIANT: a segment with an obligation that is neither in memory nor discharged is here, and held.
+// What was parked is handed on at the pace of a backlog. Where too many segments are held, one with nothing but parked obligations is
+// collapsed: the base rows that it names are marked dirty (dirty-ranges.ts), and it is let go.
+//
+// INVARIANT: a segment with an obligation that is neither in memory, discharged, nor in a durable dirty range is here, and held.
 import type { LocalStore, LogPosition, SegmentHold } from "../../data/local-store.ts"
+import type { TableId } from "../../data/schema.ts"
+import { tokenOf } from "../../data/token.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import { bucketIndex, bucketsAt } from "../cluster/ring-buckets.ts"
+import type { Pace } from "../requests/backlog-pace.ts"
+import type { DirtyRanges } from "./dirty-ranges.ts"
+import { checkObligation, keyEndOf, keyStart, viewOf } from "./obligation.ts"
+
+const HANDED_AT_ONCE = 250
+
+/** What is kept for owners that are away, and how fast they get it. */
+export interface Backlog {
+  /** Log segments that obligations may hold. */
+  readonly maxSegments: number
+  readonly dirty: Pick<DirtyRanges, "mark">
+  readonly pace: Pace
+}
 
 interface Passed {
   readonly hold: SegmentHold
@@ -20,12 +40,14 @@ interface Passed {
 
 export class Overflow {
   readonly #store: () => LocalStore
+  readonly #backlog: Backlog
   /** By segment, in the order in which they came. */
   readonly #segments = new Map<number, Passed>()
   #count = 0
   #isReading = false
 
-  constructor(store: () => LocalStore) {
+  constructor(store: () => LocalStore, backlog: Backlog) {
+    this.#backlog = backlog
     this.#store = store
   }
 
@@ -58,17 +80,57 @@ export class Overflow {
     if (this.#isReading) return
     for (const [segment, passed] of this.#segments) {
       if (!passed.isUntold && !someAlive(passed.targets, isAlive)) continue
-      this.#read(segment, passed, take, taken)
+      this.#read(segment, passed, () => this.#handOn(segment, passed, take), taken)
       return
     }
   }
 
-  #read(segment: number, passed: Passed, take: (bytes: Uint8Array, position: LogPosition) => void, taken: () => void): void {
+  /** Whether too much of the log is held, here and by `others`. */
+  isOverLimit(others: Iterable<number>): boolean {
+    return new Set([...this.#segments.keys(), ...others]).size > this.#backlog.maxSegments
+  }
+
+  /** Collapses the oldest segment that waits for nobody who is up; does nothing while one is being read. */
+  collapseNext(isAlive: (node: number) => boolean, collapsed: () => void): void {
+    if (this.#isReading) return
+    const active = this.#store().lastPosition().segment
+    for (const [segment, passed] of this.#segments) {
+      if (segment >= active || passed.isUntold || someAlive(passed.targets, isAlive)) continue
+      this.#read(segment, passed, () => this.#markDirty(segment), collapsed)
+      return
+    }
+  }
+
+  async #markDirty(segment: number): Promise<void> {
+    const byView = new Map<TableId, Set<number>>()
+    await this.#store().obligationsIn(segment, (found) => {
+      const bytes = found as Buffer
+      checkObligation(bytes)
+      const index = bucketIndex(tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))).high)
+      byView.set(viewOf(bytes), (byView.get(viewOf(bytes)) ?? new Set<number>()).add(index))
+    })
+    await Promise.all([...byView].map(([view, indexes]) => this.#backlog.dirty.mark(view, bucketsAt(indexes))))
+  }
+
+  async #handOn(segment: number, { isUntold }: Passed, take: (bytes: Uint8Array, position: LogPosition) => void): Promise<void> {
+    const position = { segment, offset: 0 }
+    // Owners that are up wait for these: they are no backlog.
+    if (isUntold) return this.#store().obligationsIn(segment, (bytes) => take(bytes, position))
+    const found: Uint8Array[] = []
+    await this.#store().obligationsIn(segment, (bytes) => found.push(bytes))
+    for (let at = 0; at < found.length; at += HANDED_AT_ONCE) {
+      const some = found.slice(at, at + HANDED_AT_ONCE)
+      await this.#backlog.pace.take(some.length)
+      for (const bytes of some) take(bytes, position)
+    }
+  }
+
+  /** The segment is let go when `work` has succeeded. */
+  #read(segment: number, passed: Passed, work: () => Promise<void>, taken: () => void): void {
     this.#isReading = true
     // What is passed over from now on is counted, and held, apart: the reading may be past its place.
     this.#segments.delete(segment)
-    const position = { segment, offset: 0 }
-    this.#store().obligationsIn(segment, (bytes) => take(bytes, position)).then(
+    work().then(
       () => {
         this.#isReading = false
         this.#count -= passed.count

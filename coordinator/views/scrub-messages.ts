@@ -9,6 +9,7 @@
 //   sync      nothing                                    nothing, once all that the node has applied so far is on its disk
 //   compare   u8 mends, u16 entries, mutations ×entries  JSON: ScrubCounts. The entries that base rows make: is there what they say?
 //   pass      JSON: PassQuestion                         JSON: PassState
+//   dirty     JSON: see dirty-scrubs.ts                  "open", "done" or "failed"
 //
 // An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not answered.
 // Versions: the transport's handshake fixes them. 1: this one. What is bad about it: JSON, for what is asked seldom.
@@ -17,7 +18,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 
-export const QUESTION = { sync: 1, compare: 2, pass: 3 } as const
+export const QUESTION = { sync: 1, compare: 2, pass: 3, dirty: 9 } as const
 export type Question = (typeof QUESTION)[keyof typeof QUESTION]
 
 export interface ScrubAnswer {

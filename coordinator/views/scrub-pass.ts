@@ -6,6 +6,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { compareTokens, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { ALL_BUCKETS, type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
 import type { ScrubCounts, ScrubWalk } from "./scrub-walk.ts"
 
 /** How far a pass has come: the walk by its number, and the token. */
@@ -19,6 +20,8 @@ export interface PassOrder {
   readonly counts: ScrubCounts
   /** Null: from the start. */
   readonly from: PassPlace | null
+  /** Only what comes from these buckets of the base; left out: all. */
+  readonly within?: Buckets
   /** After each page: waits, and says whether to go on. */
   page(place: PassPlace): Promise<boolean>
 }
@@ -36,17 +39,18 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
 
 /** False: told to stop. Rejects with a RequestError when a replica does not answer. REQUIRES: no obstacle. */
 export async function scrubShare(self: number, snapshot: Snapshot, base: TableSchema, views: readonly TableSchema[], walk: ScrubWalk, order: PassOrder): Promise<boolean> {
-  const { mends, counts, from } = order
+  const { mends, counts, from, within = ALL_BUCKETS } = order
+  const ofBase = rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within))
   const walks = [
     ...views.map((view) => ({ ranges: rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self)), run: walk.fromView.bind(walk, view) })),
-    { ranges: rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self), run: walk.fromBase.bind(walk, base, views) },
+    { ranges: ofBase, run: walk.fromBase.bind(walk, base, views) },
   ]
   for (const [number, { ranges, run }] of walks.entries()) {
     if (from !== null && number < from.walk) continue
     for (const range of ranges) {
       const left = from !== null && number === from.walk ? restOf(range, from.token) : range
       if (left === null) continue
-      if (!(await run(left, { mends, counts, page: (token) => order.page({ walk: number, token }) }))) return false
+      if (!(await run(left, { mends, counts, within, page: (token) => order.page({ walk: number, token }) }))) return false
     }
   }
   return true

@@ -18,6 +18,7 @@ import type { Token, TokenRange } from "../../data/topology.ts"
 import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { type Buckets, bucketOf } from "../cluster/ring-buckets.ts"
 import type { AgreedRows } from "./agreed-row.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
 import { type Checked, type EntryPlace, type EntryScrub, baseKeyOf, mutationOf, viewKeyOf } from "./entry-scrub.ts"
@@ -73,6 +74,8 @@ export interface WalkOrder {
   /** Else what differs is only told. */
   readonly mends: boolean
   readonly counts: ScrubCounts
+  /** Entries of base rows outside of these buckets are passed over. */
+  readonly within: Buckets
   /** After each page, with the place reached: waits, and says whether to go on. */
   page(reached: Token): Promise<boolean>
 }
@@ -111,6 +114,7 @@ export class ScrubWalk {
     const { view, entry } = found
     const base = entries.baseOf(view)
     const { key, clustering } = baseKeyOf(base, found)
+    if ((order.within & bucketOf(tokenOf(key).high)) === 0n) return
     const row = await rows.merged(base, key, clustering)
     const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(found))
     await this.#settle(found, judgeEntry(view, entry, wanted, entries.purgeableBefore(base)) === "right", order)

@@ -12,10 +12,12 @@ import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
+import type { Pace } from "../requests/backlog-pace.ts"
 import type { MessageRouter } from "../requests/messages.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
 import { AgreedRows, type ReadAnywhere } from "./agreed-row.ts"
+import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryScrub } from "./entry-scrub.ts"
 import { ScrubJobs } from "./scrub-jobs.ts"
 import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
@@ -57,6 +59,8 @@ export interface ScrubberOptions {
   readonly store: () => LocalStore
   readonly read: ReadAnywhere
   readonly file: ScrubFile
+  /** Of scrubs of dirty ranges. */
+  readonly pace: Pace
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
@@ -65,6 +69,7 @@ const NEVER: ScrubRecord = { place: null, endedAtMicros: 0, mismatches: noCounts
 
 export class Scrubber {
   readonly jobs: ScrubJobs
+  readonly dirty: DirtyScrubs
   readonly #options: ScrubberOptions
   readonly #entries: EntryScrub
   readonly #walk: ScrubWalk
@@ -85,6 +90,9 @@ export class Scrubber {
     this.#entries = new EntryScrub({ store, rows, metadata, voided, clock })
     this.#walk = new ScrubWalk({ self, store, current: () => metadata.current(), rows, entries: this.#entries, messages, sleep: (ms) => clock.sleep(ms) })
     this.jobs = new ScrubJobs({ self, metadata, clock, liveness: options.liveness, messages, entries: this.#entries, walk: this.#walk, failed: (error) => this.#failed(error) })
+    this.dirty = new DirtyScrubs({
+      ...options, messages, entries: this.#entries, walk: this.#walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
+    })
     this.#records = new Map(Object.entries(options.file.read()))
     // A log that has failed never says that anything is durable: nobody is answered then.
     messages.answer(QUESTION.sync, () => new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0)))))

@@ -6,6 +6,7 @@ import { decodeRow, encodeClustering } from "../../data/row-format.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
+import { NO_PACE } from "../requests/backlog-pace.ts"
 import { encodeObligation } from "./obligation.ts"
 import { Outbox } from "./outbox.ts"
 import type { OutboxBatch } from "./outbox-batch.ts"
@@ -39,6 +40,7 @@ export class Setting implements Delivery {
   constructor(maxOpen = 100_000) {
     this.outbox = new Outbox({
       self: 1, maxOpen, store: () => this.store, current: () => this.metadata.snapshot, clock: this.clock, delivery: this,
+      backlog: { maxSegments: Infinity, dirty: { mark: () => Promise.resolve() }, pace: NO_PACE },
       liveness: { isAlive: (node) => this.alive.has(node) },
     })
     this.outbox.start()

@@ -8,6 +8,7 @@ import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { throwBug } from "../../runtime/simulated/loud-bugs.ts"
 import { VoidedTables } from "../cluster/voided-tables.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { NO_PACE } from "../requests/backlog-pace.ts"
 import { MessageRouter } from "../requests/messages.ts"
 import { WaitingRequests } from "../requests/waiting-requests.ts"
 import { encodeObligation } from "./obligation.ts"
@@ -51,6 +52,7 @@ class Setting {
     this.store.obligationsTaken = () => void this.holds.push("taken")
     this.store.put("p", baseRow("q", 5, { a: "x" }))
     this.manager = new ViewManager({
+    maxSegments: Infinity, dirtyFile: { read: () => null, write: () => Promise.resolve() }, pace: NO_PACE,
       voided: new VoidedTables(), waiting: new WaitingRequests(this.clock), self: 1, incarnation: 2, router: new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug), metadata, clock: this.clock, store: () => this.store,
       liveness: { isAlive: () => true }, log: () => undefined, reportBug: throwBug, ...(maxOpen === undefined ? {} : { maxOpen }),
     })

@@ -1,12 +1,14 @@
 // The views of one node, wired together: what a write derives, what is owed to whom, what arrives, what is built. Indexes
 // are built beside them: they too are made of rows that are there already.
 import type { Derive, LocalStore, LogPosition } from "../../data/local-store.ts"
-import type { TableId } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import type { Buckets } from "../cluster/ring-buckets.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
+import type { Pace } from "../requests/backlog-pace.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import type { MessageRouter } from "../requests/messages.ts"
 import { IndexBuilder } from "../indexes/index-builder.ts"
@@ -15,6 +17,7 @@ import { BuildAgreement } from "./build-agreement.ts"
 import { ViewBuilder } from "./builder.ts"
 import { ViewMessenger } from "./delivery.ts"
 import { ObligationCounter, createDerive } from "./derive.ts"
+import { type DirtyFile, DirtyRanges } from "./dirty-ranges.ts"
 import { MAX_OPEN, Outbox } from "./outbox.ts"
 
 export interface ViewManagerOptions {
@@ -33,11 +36,16 @@ export interface ViewManagerOptions {
   readonly reportBug: ReportBug
   /** Obligations kept in memory; unset: outbox.ts's own bound. */
   readonly maxOpen?: number
+  /** Log segments that are kept for owners that are down, before dirty ranges take their place. */
+  readonly maxSegments: number
+  readonly dirtyFile: DirtyFile
+  readonly pace: Pace
 }
 
 export class ViewManager {
   /** To be handed to every LocalStore.apply. */
   readonly derive: Derive
+  readonly dirty: DirtyRanges
   readonly #outbox: Outbox
   readonly #builder: ViewBuilder
   readonly #indexBuilder: IndexBuilder
@@ -60,7 +68,9 @@ export class ViewManager {
       incarnation: options.incarnation, router, store, metadata, clock, voided, waiting: options.waiting, log, reportBug: options.reportBug,
       answered: (target, batch, refused) => this.#outbox.answered(target, batch, refused),
     })
-    this.#outbox = new Outbox({ self, store, current, liveness, clock, delivery: messenger, maxOpen: this.#maxOpen })
+    this.dirty = new DirtyRanges(options.dirtyFile)
+    const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
+    this.#outbox = new Outbox({ self, backlog, store, current, liveness, clock, delivery: messenger, maxOpen: this.#maxOpen })
     const agreement = new BuildAgreement({ router, store, metadata, liveness, clock })
     this.#builder = new ViewBuilder({ self, store, metadata, outbox: this.#outbox, agreement, clock, log })
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
@@ -112,6 +122,11 @@ export class ViewManager {
     this.#builder.start()
     this.#indexBuilder.start()
     this.#indexSweeper.start()
+  }
+
+  /** See ViewBuilder.tellAgain. */
+  tellAgain(view: TableSchema, buckets: Buckets, goesOn: () => boolean): Promise<boolean> {
+    return this.#builder.tellAgain(view, buckets, this.#options.pace, goesOn)
   }
 
   /** For simulations: see Outbox.check. */

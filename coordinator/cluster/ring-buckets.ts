@@ -1,0 +1,48 @@
+// The ring cut into 4,096 equal buckets by the top bits of a token. A set of them is a bigint with one bit for each, so that it has
+// a fixed size however many tokens were added, and union and difference are single operators.
+import { MIN_TOKEN, compareTokens } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
+
+export type Buckets = bigint
+
+export const BUCKET_COUNT = 4096
+export const ALL_BUCKETS: Buckets = (1n << BigInt(BUCKET_COUNT)) - 1n
+const SHIFT = 20
+
+/** From 0 to BUCKET_COUNT - 1, in token order. */
+export function bucketIndex(tokenHigh: number): number {
+  return (tokenHigh >> SHIFT) + BUCKET_COUNT / 2
+}
+
+/** The set of the one bucket that holds the token. */
+export function bucketOf(tokenHigh: number): Buckets {
+  return 1n << BigInt(bucketIndex(tokenHigh))
+}
+
+export function bucketsAt(indexes: Iterable<number>): Buckets {
+  let buckets = 0n
+  for (const index of indexes) buckets |= 1n << BigInt(index)
+  return buckets
+}
+
+/** For files and messages; `BigInt` reads it. */
+export function bucketsText(buckets: Buckets): string {
+  return `0x${buckets.toString(16)}`
+}
+
+/** The parts of the range that lie in the buckets, ascending. REQUIRES: the range does not wrap around. */
+export function partsWithin(range: TokenRange, buckets: Buckets): TokenRange[] {
+  const bits = buckets.toString(2).padStart(BUCKET_COUNT, "0")
+  const parts: TokenRange[] = []
+  for (const { index, 0: run } of bits.matchAll(/1+/g)) {
+    const [from, to] = [tokenBefore(BUCKET_COUNT - index - run.length), tokenBefore(BUCKET_COUNT - index)]
+    const start = compareTokens(from, range.start) > 0 ? from : range.start
+    const end = compareTokens(to, range.end) < 0 ? to : range.end
+    if (compareTokens(start, end) < 0) parts.push({ start, end })
+  }
+  return parts.reverse()
+}
+
+function tokenBefore(index: number): Token {
+  return index === 0 ? MIN_TOKEN : { high: (index - BUCKET_COUNT / 2) * 2 ** SHIFT - 1, low: 0xffffffff }
+}

@@ -1,0 +1,121 @@
+// Works off this node's dirty ranges (dirty-ranges.ts), once all owners of the view's keyspace are up and no range moves:
+//
+// 1. Every row of the untold buckets is owed again at its current key. These are ordinary messages: they age (F1) and count for F3.
+// 2. All nodes scrub the dirty buckets (dirty-scrubs.ts). Only that finds ghosts at keys that rows had before, and clears the marks.
+//
+// What fails is tried again after a pause that doubles: a row that never stops changing must not keep the cluster scrubbing.
+import type { TableId, TableSchema } from "../../data/schema.ts"
+import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
+import type { Clock, Timer } from "../../runtime/clock.ts"
+import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import { ownersOf } from "../cluster/range-ownership.ts"
+import type { DirtyScrubs } from "./dirty-scrubs.ts"
+import { scrubObstacle } from "./scrub-pass.ts"
+import type { ViewManager } from "./view-manager.ts"
+
+const LOOK_MS = 5000
+const LONGEST_PAUSE_MS = 3_600_000
+
+export interface DirtyWorkOptions {
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly clock: Clock
+  readonly views: Pick<ViewManager, "dirty" | "tellAgain">
+  readonly scrubs: DirtyScrubs
+  readonly log: (line: string) => void
+  readonly reportBug: ReportBug
+}
+
+export class DirtyWork {
+  readonly #options: DirtyWorkOptions
+  readonly #running = new Map<TableId, Promise<boolean>>()
+  readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
+  #timer: Timer | null = null
+  #unsubscribe: (() => void) | null = null
+
+  constructor(options: DirtyWorkOptions) {
+    this.#options = options
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#options.metadata.subscribe(() => this.#noteOwners())
+    this.#noteOwners()
+    this.#look()
+  }
+  stop(): void {
+    this.#unsubscribe?.()
+    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+    this.#timer = null
+  }
+
+  /** True when all that this node had marked of the view at the call is clean. False: it cannot be done now. */
+  workOff(view: TableId): Promise<boolean> {
+    const work = Promise.resolve(this.#running.get(view))
+      .then(() => this.#work(view))
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => this.#running.get(view) === work && this.#running.delete(view))
+    this.#running.set(view, work)
+    return work
+  }
+
+  #noteOwners(): void {
+    const { metadata, views } = this.#options
+    const snapshot = metadata.current()
+    const since = new Map<TableId, number>()
+    for (const { name, tables } of snapshot.schema.keyspaces.values()) {
+      for (const { id, kind } of tables.values()) if (kind === "view") since.set(id, snapshot.placement(name, 0, 0).since)
+    }
+    // If the file is not written, the next start finds the older owners in it and marks again.
+    views.dirty.ownersAre(since).catch((error: unknown) => this.#failed(error))
+  }
+
+  #look(): void {
+    const { clock, views } = this.#options
+    this.#timer = clock.after(LOOK_MS, () => this.#look())
+    for (const view of views.dirty.views) {
+      const pause = this.#pauses.get(view)
+      if (this.#ready(view) === null) this.#pauses.delete(view)
+      else if (!this.#running.has(view) && clock.monotonicMs() >= (pause?.untilMs ?? 0)) {
+        void this.workOff(view).then((isClean) => {
+          const ms = Math.min(LONGEST_PAUSE_MS, 2 * (pause?.ms ?? LOOK_MS / 2))
+          if (isClean) this.#pauses.delete(view)
+          else this.#pauses.set(view, { ms, untilMs: clock.monotonicMs() + ms })
+        })
+      }
+    }
+  }
+
+  /** Null: the view cannot be worked on now. */
+  #ready(id: TableId): TableSchema | null {
+    const { metadata, liveness } = this.#options
+    const snapshot = metadata.current()
+    const view = snapshot.schema.tableById(id)
+    if (this.#timer === null || view === null || scrubObstacle(snapshot, [view]) !== null) return null
+    return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
+  }
+
+  async #work(id: TableId): Promise<boolean> {
+    const { metadata, views, scrubs, log } = this.#options
+    if (views.dirty.of(id).dirty === 0n) return true
+    const view = this.#ready(id)
+    if (view === null) return false
+    const goesOn = (): boolean => this.#ready(id) !== null
+    const claim = views.dirty.claim(id)
+    if (claim.untold !== 0n) {
+      log(`Sending the dirty ranges of ${view.keyspace}.${view.name} again`)
+      if (!(await views.tellAgain(view, claim.untold, goesOn))) return false
+      await claim.told()
+    }
+    if (!(await scrubs.scrub(id, claim.dirty, ownersOf(metadata.current(), view.keyspace), goesOn))) return false
+    await claim.scrubbed()
+    log(`The dirty ranges of ${view.keyspace}.${view.name} are scrubbed`)
+    return true
+  }
+
+  #failed(error: unknown): false {
+    const kind = kindOfError(error)
+    if (kind === "sharedState") throw error
+    if (kind === "request") this.#options.reportBug(error, "dirty ranges of a view")
+    return false
+  }
+}
