@@ -1,7 +1,7 @@
 // View entries of usual rows on usual views, without an object per cell: what keysToNotify and projectEntry of view-entry.ts
 // do, on FlatRows. The rules are explained there; a property test holds the two to the same bytes.
 //
-// Usual: no filter, at most one new key column (as in Cassandra), partitions named by bytes, no collections in the row. `flatViewsOf` says which
+// Usual: no filter, no computed key, at most one new key column (as in Cassandra), partitions named by bytes, no collections in the row. `flatViewsOf` says which
 // tables have only such views.
 //
 // A key of such a view is the base row's primary key in another order, and the value of one cell. So keys are compared by
@@ -51,7 +51,7 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
-  if (shape.filters.length > 0 || shape.newKeys.length > 1 || view.keyForms.partition !== null) return null
+  if (shape.filters.length > 0 || shape.computed.size > 0 || shape.newKeys.length > 1 || view.keyForms.partition !== null) return null
   const parts = shape.keyColumns.map((id) => {
     const column = base.columnById[id]
     return column?.kind === "partition_key" ? column.position : column?.kind === "clustering" ? base.partitionKey.length + column.position : -1

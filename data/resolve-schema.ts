@@ -10,8 +10,12 @@ import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
 import { isImmediate } from "./view-maintenance.ts"
 
+type EvaluatorOf = TableSchema["evaluatorOf"]
+
 /** As resolved; `views` of a base table are its views' resolved forms. `virtual`: a table without storage. */
-export function resolveTable(descriptor: TableDescriptor, views: readonly TableSchema[] = [], virtual = false): TableSchema {
+export function resolveTable(
+  descriptor: TableDescriptor, views: readonly TableSchema[] = [], virtual = false, evaluatorOf: EvaluatorOf = null,
+): TableSchema {
   const { columns } = descriptor
   const byPosition = (kind: ColumnSchema["kind"]): ColumnSchema[] =>
     columns.filter((column) => column.kind === kind).toSorted((a, b) => a.position - b.position)
@@ -51,6 +55,7 @@ export function resolveTable(descriptor: TableDescriptor, views: readonly TableS
     options: descriptor.options,
     compareClustering: clusteringComparator(clustering, descriptor.view?.equalForms),
     keyForms: keyFormsOf(partitionKey, clustering, descriptor.view?.equalForms),
+    evaluatorOf,
   }
 }
 
@@ -72,11 +77,11 @@ function resolveIndex(base: TableDescriptor, descriptor: IndexDescriptor): Index
 }
 
 /** A keyspace with its views attached to their base tables. */
-export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false): KeyspaceSchema {
+export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false, evaluatorOf: EvaluatorOf = null): KeyspaceSchema {
   const views = descriptor.tables.filter((table) => table.view !== null).map((table) => resolveTable(table))
   const tables = descriptor.tables
     .filter((table) => table.view === null)
-    .map((table) => resolveTable(table, views.filter((view) => view.view?.baseTable === table.id), virtual))
+    .map((table) => resolveTable(table, views.filter((view) => view.view?.baseTable === table.id), virtual, evaluatorOf))
   const all = [...tables, ...views].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
     name: descriptor.name,
@@ -91,14 +96,14 @@ export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false)
 }
 
 /** The user's keyspaces and the system's, which every release brings itself; of one that was altered the descriptor says how it is replicated. */
-export function resolveSchema(descriptor: SchemaDescriptor, system: readonly KeyspaceSchema[]): Schema {
+export function resolveSchema(descriptor: SchemaDescriptor, system: readonly KeyspaceSchema[], evaluatorOf: EvaluatorOf = null): Schema {
   const keyspaces = new Map<string, KeyspaceSchema>()
   for (const keyspace of system) keyspaces.set(keyspace.name, keyspace)
   for (const keyspace of descriptor.keyspaces) {
     const known = keyspaces.get(keyspace.name)
     assert(known === undefined || (system.includes(known) && keyspace.tables.length === 0), `keyspace ${keyspace.name} is there once`)
     const { replication, durableWrites } = keyspace
-    keyspaces.set(keyspace.name, known === undefined ? resolveKeyspace(keyspace) : { ...known, replication, durableWrites })
+    keyspaces.set(keyspace.name, known === undefined ? resolveKeyspace(keyspace, false, evaluatorOf) : { ...known, replication, durableWrites })
   }
   const byId = new Map<TableId, TableSchema>()
   for (const keyspace of keyspaces.values()) {

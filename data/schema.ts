@@ -16,7 +16,7 @@ export type ColumnId = number
 
 export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
 /** What a hidden column is for: in a view what views.md says (3.1 and 3.2); in a compact table what the form asks for. No statement names them. */
-export type HiddenRole = "context" | "witness" | "virtual" | "compact"
+export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact"
 
 export interface ColumnDescriptor {
   readonly id: ColumnId
@@ -31,6 +31,25 @@ export interface ColumnDescriptor {
   readonly hidden: HiddenRole | null
   /** MASKED WITH; absent: nothing. */
   readonly mask?: MaskDescriptor
+  /** Of a regular column of a view that has no cells: it is computed from other columns of the view when it is read. */
+  readonly computed?: Computation
+}
+
+/** A deterministic function of columns of one row. */
+export interface Computation {
+  /** A CQL selector in which the sources are called s0, s1 and so on. */
+  readonly text: string
+  readonly sources: readonly ColumnId[]
+}
+
+/** Takes the values of a computation's sources, and keeps no reference to them. Null: the result is null, or there is none. */
+export type Evaluator = (values: readonly (Buffer | null)[]) => Buffer | null
+
+/** What a view computes from columns of its base for its key or its conditions. */
+export interface ComputedColumn extends Computation {
+  /** From FIRST_COMPUTED_ID on. It stands where the id of a base column would. */
+  readonly id: ColumnId
+  readonly type: CqlType
 }
 
 /** A function of the column's value. */
@@ -88,7 +107,7 @@ export interface ViewDescriptor {
   readonly whereClause: string
   /** Every primary key column of the view in key order (partition key, then clustering): the base column it holds. */
   readonly keyColumns: readonly ColumnId[]
-  /** K+ of views.md: the base's regular columns among `keyColumns`, in that order. */
+  /** K+ of views.md: the base's regular columns that are among `keyColumns` or are their sources, in that order. */
   readonly newKeyColumns: readonly ColumnId[]
   /** Base column to view column, for every selected regular column (key columns are not among them). */
   readonly selected: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
@@ -98,13 +117,25 @@ export interface ViewDescriptor {
   readonly virtual: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
   /** The hidden column of the witness bit W. */
   readonly witness: ColumnId
-  /** Conditions on base columns beyond IS NOT NULL; all must hold. `value` is the operand's serialised bytes in base64. */
+  /** Conditions on base columns that the key does not imply; all must hold. `value` is the operand's serialised bytes in base64. */
   readonly filters: readonly ViewFilter[]
+  /** Those among `keyColumns` and `filters` that are computed. Absent: none. */
+  readonly computed?: readonly ComputedColumn[]
+  /** Absent: it selects columns of its base table under their own names. */
+  readonly written?: WrittenView
   /** Key columns of the view where values that are equal may have other bytes and the base tells its rows apart otherwise than a
    * table with the view's key would. Absent: there are none, or the view is from a release that did not see to it. */
   readonly equalForms?: ViewEqualForms
   /** Of a view with GROUP BY. Its rows are those of the base that count, and readers see what is computed of each group of them. Absent: readers see the rows. */
   readonly groups?: ViewGroups
+}
+
+/** A definition as it was given, before it was resolved to the base table. */
+export interface WrittenView {
+  /** The table or view behind FROM. `selectors` and the view's `whereClause` name its columns. */
+  readonly from: TableId
+  /** `text AS name`. */
+  readonly selectors: readonly { readonly name: string; readonly text: string }[]
 }
 
 export interface ViewGroups {
@@ -124,7 +155,7 @@ export interface ViewEqualForms {
 
 export interface ViewFilter {
   readonly column: ColumnId
-  readonly operator: "=" | "<" | "<=" | ">" | ">=" | "IN"
+  readonly operator: "=" | "<" | "<=" | ">" | ">=" | "IN" | "IS NOT NULL"
   /** For IN the values as those of a list. */
   readonly value: string
 }
@@ -306,6 +337,8 @@ export interface TableSchema {
   /** Orders two encoded clusterings of this table (see row-format.ts). Compares the components both have; a shorter prefix equals. */
   compareClustering(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number
   readonly keyForms: KeyForms
+  /** Runs what views compute from this table's columns. Null in a schema that was resolved only to store rows. */
+  readonly evaluatorOf: ((table: TableSchema, computation: Computation) => Evaluator) | null
 }
 
 export interface KeyspaceSchema {

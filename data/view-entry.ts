@@ -18,7 +18,7 @@
 //
 // The witness cell's own timestamp means nothing. It is the greatest of the entry, so that an entry of a simple base row
 // is a simple row too; it is set anew by every merge, and D does not remove it.
-import { Buffer } from "../runtime/pure.ts"
+import { Buffer, assert } from "../runtime/pure.ts"
 import { nameOfViewKey, writtenClustering } from "./key-forms.ts"
 import type { RowView } from "./local-store.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "./partition-key.ts"
@@ -26,9 +26,10 @@ import { strongerDeletion } from "./range-tombstones.ts"
 import { compareCellPlaces, compareCells, compareMarkers, isLiveCell, isLiveMarker, mergeCells, mergeComplexDeletions, mergeRows, removes, shownClustering } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
-import type { ColumnId, TableSchema } from "./schema.ts"
+import type { ColumnId, ColumnSchema, ComputedColumn, TableSchema } from "./schema.ts"
 import { compareInt64 } from "./timestamp.ts"
-import { type ViewShape, viewShape } from "./view-shape.ts"
+import { keyFormOf } from "./types/key-form.ts"
+import { FIRST_COMPUTED_ID, type ViewShape, viewShape } from "./view-shape.ts"
 
 const NO_VALUE = Buffer.alloc(0)
 
@@ -101,14 +102,35 @@ function primaryKeyIndex(base: TableSchema, column: ColumnId): number {
   return kind === "partition_key" ? position : kind === "clustering" ? base.partitionKey.length + position : -1
 }
 
+type CellValue = (column: ColumnId) => Buffer | null
+
+/** The value of a column of the view's key or filters. One that is computed is null as soon as one of its sources is. */
+function columnValue(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], column: ColumnId, cellValue: CellValue): Buffer | null {
+  if (column < FIRST_COMPUTED_ID) {
+    const index = primaryKeyIndex(base, column)
+    const value = index >= 0 ? (primaryKey[index] ?? null) : cellValue(column)
+    // Rows of compact tables may lack a clustering value.
+    return value === MISSING_VALUE ? null : value
+  }
+  const computed = shape.computed.get(column) as ComputedColumn
+  const values: Buffer[] = []
+  for (const source of computed.sources) {
+    const value = columnValue(base, shape, primaryKey, source, cellValue)
+    if (value === null) return null
+    // The clusterings 1.5 and 1.50 are one row. If they gave two keys, no cell would be evidence of the move.
+    const { kind, type } = base.columnById[source] as ColumnSchema
+    values.push(kind === "clustering" ? (keyFormOf(type)?.(value) ?? value) : value)
+  }
+  assert(base.evaluatorOf !== null, "entries are made with a schema that can compute")
+  return base.evaluatorOf(base, computed)(values)
+}
+
 /** keyRaw: null unless every new key column has a value, and for a key that is too long to be one. */
-function keyOf(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], newKeyValue: (column: ColumnId) => Buffer | null): Buffer[] | null {
+function keyOf(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], newKeyValue: CellValue): Buffer[] | null {
   const key: Buffer[] = []
   for (const column of shape.keyColumns) {
-    const index = primaryKeyIndex(base, column)
-    const value = index >= 0 ? (primaryKey[index] ?? null) : newKeyValue(column)
-    // A view's key columns are never null: rows of compact tables that lack one are in no view.
-    if (value === null || value === MISSING_VALUE) return null
+    const value = columnValue(base, shape, primaryKey, column, newKeyValue)
+    if (value === null) return null
     key.push(value)
   }
   return viewKeyExcess(key, shape.partitionColumns) === null ? key : null
@@ -144,14 +166,10 @@ function findCell(row: Row, column: ColumnId): Cell | null {
 /** False when some condition holds in none of the rows: then no replica can show the row because of this write. */
 function mayMatchFilters(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], rows: readonly (Row | null)[]): boolean {
   for (const filter of shape.filters) {
-    const index = primaryKeyIndex(base, filter.baseColumn)
-    const accepted =
-      index >= 0
-        ? filter.accepts(primaryKey[index] as Buffer)
-        : rows.some((row) => {
-            const value = row === null ? null : keyValue(row, null, filter.baseColumn)
-            return value !== null && filter.accepts(value)
-          })
+    const accepted = rows.some((row) => {
+      const value = row === null ? null : columnValue(base, shape, primaryKey, filter.baseColumn, (column) => keyValue(row, null, column))
+      return value !== null && filter.accepts(value)
+    })
     if (!accepted) return false
   }
   return true
@@ -225,8 +243,7 @@ function insertCell(cells: Cell[], cell: Cell): void {
 
 function matchesFilters(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], row: Row): boolean {
   for (const filter of shape.filters) {
-    const index = primaryKeyIndex(base, filter.baseColumn)
-    const value = index >= 0 ? (primaryKey[index] as Buffer) : keyValue(row, row.deletion, filter.baseColumn)
+    const value = columnValue(base, shape, primaryKey, filter.baseColumn, (column) => keyValue(row, row.deletion, column))
     if (value === null || !filter.accepts(value)) return false
   }
   return true
@@ -334,9 +351,11 @@ export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Ui
   if (findCell(entry, shape.witness) === null) return false
   for (const { contextColumn, keyIndex } of shape.newKeys) {
     const value = liveValue(entry, contextColumn, nowSeconds)
-    if (value === null || Buffer.compare(value, viewKey[keyIndex] as Uint8Array) !== 0) return false
+    if (value === null || (keyIndex >= 0 && Buffer.compare(value, viewKey[keyIndex] as Uint8Array) !== 0)) return false
   }
   for (const filter of shape.filters) {
+    // The witness vouches for what is computed from the context. Other filters see to it that the sources are live.
+    if (filter.baseColumn >= FIRST_COMPUTED_ID) continue
     const value = filter.contextColumn >= 0 ? liveValue(entry, filter.contextColumn, nowSeconds) : (viewKey[filter.keyIndex] as Uint8Array)
     if (value === null || !filter.accepts(value)) return false
   }

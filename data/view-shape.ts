@@ -1,14 +1,17 @@
 // A view's descriptor in the form that deriving and merging entries work with, made once per view.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { unpackCollection } from "./types/collections.ts"
-import type { ColumnId, TableSchema, ViewFilter } from "./schema.ts"
+import type { ColumnId, ComputedColumn, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
 import type { ValueComparator } from "./types/operations.ts"
 import { compareValues } from "./types/type-operations.ts"
+
+/** Above the ids of stored columns. */
+export const FIRST_COMPUTED_ID = 0x10000
 
 /** One condition of the WHERE clause beyond IS NOT NULL. */
 export interface FilterShape {
   readonly baseColumn: ColumnId
-  /** Index in the view's key of a column that the view's key holds; -1 otherwise: then `contextColumn` holds it. */
+  /** Index in the view's key of a column that the view's key holds; -1 otherwise: then `contextColumn` holds it, unless it is computed. */
   readonly keyIndex: number
   readonly contextColumn: ColumnId
   accepts(value: Uint8Array): boolean
@@ -17,6 +20,7 @@ export interface FilterShape {
 /** A K+ column: a regular column of the base in the view's key. */
 export interface NewKeyShape {
   readonly baseColumn: ColumnId
+  /** -1: the key holds only what is computed from it. */
   readonly keyIndex: number
   readonly contextColumn: ColumnId
 }
@@ -35,6 +39,8 @@ export interface ViewShape {
   readonly partitionColumns: number
   readonly newKeys: readonly NewKeyShape[]
   readonly filters: readonly FilterShape[]
+  /** Those of `keyColumns` and of the filters' columns that are computed, by id. */
+  readonly computed: ReadonlyMap<ColumnId, ComputedColumn>
   /** Base column to view column. */
   readonly contextOf: ReadonlyMap<ColumnId, ColumnId>
   readonly selectedOf: ReadonlyMap<ColumnId, ColumnId>
@@ -77,6 +83,7 @@ function buildShape(view: TableSchema): ViewShape {
       return { baseColumn, keyIndex: descriptor.keyColumns.indexOf(baseColumn), contextColumn }
     }),
     filters: descriptor.filters.map((filter) => filterShape(view, filter, descriptor.keyColumns, contextOf)),
+    computed: new Map(descriptor.computed?.map((column) => [column.id, column])),
     contextOf,
     selectedOf: columnMap(descriptor.selected),
     virtualOf: columnMap(descriptor.virtual),
@@ -84,6 +91,11 @@ function buildShape(view: TableSchema): ViewShape {
     selectedColumns: new Set(descriptor.selected.map((column) => column.view)),
     witness: descriptor.witness,
   }
+}
+
+/** What a column of the view holds: a column of the base, or a computed key. Null: neither. Ids of key columns are their indexes. */
+export function baseColumnOf({ keyColumns, selected, context }: ViewDescriptor, id: ColumnId): ColumnId | null {
+  return keyColumns[id] ?? [...selected, ...context].find(({ view }) => view === id)?.base ?? null
 }
 
 function projectionsOf(pairs: readonly { readonly base: ColumnId; readonly view: ColumnId }[], isVirtual: boolean): Projection[] {
@@ -101,7 +113,8 @@ function columnMap(pairs: readonly { readonly base: ColumnId; readonly view: Col
 function filterShape(view: TableSchema, filter: ViewFilter, keyColumns: readonly ColumnId[], contextOf: ReadonlyMap<ColumnId, ColumnId>): FilterShape {
   const keyIndex = keyColumns.indexOf(filter.column)
   const contextColumn = contextOf.get(filter.column) ?? -1
-  const holder = keyIndex >= 0 ? [...view.partitionKey, ...view.clustering][keyIndex] : view.columnById[contextColumn]
+  const computed = view.view?.computed?.find(({ id }) => id === filter.column)
+  const holder = computed ?? (keyIndex >= 0 ? [...view.partitionKey, ...view.clustering][keyIndex] : view.columnById[contextColumn])
   assert(holder !== undefined && holder !== null, "every filter column is in the key or in the context")
   const compare = compareValues(holder.type)
   const operand = Buffer.from(filter.value, "base64")
@@ -111,6 +124,8 @@ function filterShape(view: TableSchema, filter: ViewFilter, keyColumns: readonly
 function condition(operator: ViewFilter["operator"], compare: ValueComparator, operand: Buffer): (value: Uint8Array) => boolean {
   const order = (value: Uint8Array): number => compare(value, 0, value.length, operand, 0, operand.length)
   switch (operator) {
+    case "IS NOT NULL":
+      return () => true
     case "IN": {
       const values = unpackCollection(operand)
       return (value) => values.some((each) => compare(value, 0, value.length, each, 0, each.length) === 0)

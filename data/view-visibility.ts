@@ -14,7 +14,7 @@ export class ViewVisibility {
   readonly #isPlain: boolean
   readonly #witness: number
   readonly #newKeys: number
-  /** The hidden column that holds the new key column, and where that is in the view's key. */
+  /** The hidden column that holds the new key column, and where that is in the view's key; -1: the key is computed from it. */
   readonly #context: number
   readonly #keyIndex: number
 
@@ -48,7 +48,7 @@ export class ViewVisibility {
       const length = bytes.readInt32BE(at)
       if (id === this.#witness) witnessed = true
       else if (this.#newKeys === 0) evidence = true
-      else if (id === this.#context) evidence = this.#equalsKey(key, bytes, from, at + 4, length)
+      else if (id === this.#context) evidence = this.#keyIndex < 0 || this.#equalsKey(key, bytes, from, at + 4, length)
       at += 4 + length
     }
     return witnessed && evidence

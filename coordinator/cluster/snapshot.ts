@@ -1,5 +1,6 @@
 // The cluster's state as plain data, how a change alters it, and the snapshot that code asks. Pure: all nodes apply the same
 // entries of the metadata log in the same order and hold equal states.
+import { evaluatorOf } from "../../cql/views/computation.ts"
 import type { Epoch, KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
@@ -228,7 +229,7 @@ export function voidsData(before: MetadataState, after: MetadataState): boolean 
 
 /** `system`: the keyspaces that every release brings along. What did not change is taken over from `previous`. */
 export function buildSnapshot(state: MetadataState, system: readonly KeyspaceSchema[], previous: Snapshot | null): Snapshot {
-  const schema = previous !== null && previous.schemaDescriptor === state.schema ? previous.schema : resolveSchema(state.schema, system)
+  const schema = previous !== null && previous.schemaDescriptor === state.schema ? previous.schema : resolveSchema(state.schema, system, evaluatorOf)
   return new StateSnapshot(state, schema)
 }
 

@@ -1,6 +1,6 @@
 // CREATE statements of tables and views, formatted as DESCRIBE prints them. Run again they make the same schema.
 import { isMultiCell } from "../../data/cql-type.ts"
-import type { ColumnSchema, DroppedColumn, KeyspaceSchema, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
+import type { ColumnSchema, DroppedColumn, KeyspaceSchema, TableSchema, ViewDescriptor, ViewGroups, WrittenView } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { isStaticCompact } from "../schema/compact.ts"
@@ -68,20 +68,25 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
   return again === undefined ? drop : `${drop}\nALTER TABLE ${tableName(table)} ADD ${columnText(again)};`
 }
 
-/** REQUIRES: `view` is a view of `base`. */
+/** REQUIRES: `view` selects from `base`, a table or a view. */
 export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
-  const { groups, includeAllColumns, whereClause } = view.view as ViewDescriptor
+  const { groups, includeAllColumns, whereClause, written } = view.view as ViewDescriptor
   const shown = shownTable(view)
-  const selection = groups !== undefined ? groupSelectors(groups) : includeAllColumns ? "*" : inTextOrder(view).map((column) => quoteIdentifier(column.name)).join(", ")
+  const selectors = written?.selectors.map(selectorText) ?? inTextOrder(view).map((column) => quoteIdentifier(column.name))
+  const selection = groups !== undefined ? groupSelectors(groups) : includeAllColumns ? "*" : selectors.join(", ")
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
     `${INDENT}FROM ${tableName(base)}`,
-    `${INDENT}WHERE ${whereClause}`,
+    ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
     ...(groups === undefined ? [] : [`${INDENT}GROUP BY ${[...shown.partitionKey, ...shown.clustering].map(({ name }) => quoteIdentifier(name)).join(", ")}`]),
     `${INDENT}${primaryKeyText(shown)}`,
     optionsText(shown, false, withInternals),
   ].join("\n")
+}
+
+function selectorText({ name, text }: WrittenView["selectors"][number]): string {
+  return text === quoteIdentifier(name) ? text : `${text} AS ${quoteIdentifier(name)}`
 }
 
 function groupSelectors({ columns, selectors }: ViewGroups): string {

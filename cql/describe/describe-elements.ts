@@ -42,8 +42,8 @@ export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): Sche
   if (table.view === null) {
     return { keyspace: keyspace.name, type: "table", name: quoteIdentifier(table.name), text: (withInternals) => createTableText(keyspace, table, withInternals) }
   }
-  const { baseTable } = table.view
-  const base = [...keyspace.tables.values()].find((each) => each.id === baseTable)
+  const from = table.view.written?.from ?? table.view.baseTable
+  const base = [...keyspace.tables.values()].find((each) => each.id === from)
   assert(base !== undefined, `view ${table.name} has a base table`)
   return { keyspace: keyspace.name, type: "materialized_view", name: quoteIdentifier(table.name), text: (withInternals) => createViewText(base, table, withInternals) }
 }
@@ -55,7 +55,13 @@ export function indexElement(table: TableSchema, index: IndexSchema): SchemaElem
 /** The table, its indexes and its views; a view alone. */
 export function tableElements(keyspace: KeyspaceSchema, table: TableSchema): SchemaElement[] {
   const indexes = byName(table.indexes).map((index) => indexElement(table, index))
-  return [tableElement(keyspace, table), ...indexes, ...byName(table.views).map((each) => tableElement(keyspace, each))]
+  return [tableElement(keyspace, table), ...indexes, ...viewsOn(table, table.views).map((each) => tableElement(keyspace, each))]
+}
+
+/** Those of `views` that select from the table or view, each followed by those that select from it. */
+function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchema[] {
+  const direct = views.filter(({ view }) => (view?.written?.from ?? view?.baseTable) === id)
+  return byName(direct).flatMap((view) => [view, ...viewsOn(view, views)])
 }
 
 export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {

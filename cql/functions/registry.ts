@@ -12,6 +12,7 @@ import { native, qualifiedName } from "./function.ts"
 import { jsonFunctions } from "./json-functions.ts"
 import { maskFunctions } from "./mask-functions.ts"
 import { mathFunctions } from "./math-functions.ts"
+import { textFunctions } from "./text-functions.ts"
 import { timeFunctions } from "./time-functions.ts"
 import { tokenFunction } from "./token-function.ts"
 import { vectorFunctions } from "./vector-functions.ts"
@@ -51,7 +52,14 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
   }),
 ])
 
-/** All native functions by name. */
+/** Not Cassandra's. Its users have often made their own under these names, and theirs come first. */
+const ADDITIONS: ReadonlyMap<string, readonly Overload[]> = new Map(textFunctions())
+
+export function isNative(name: string): boolean {
+  return FUNCTIONS.has(name) || ADDITIONS.has(name)
+}
+
+/** Cassandra's native functions by name. */
 export function nativeFunctions(): ReadonlyMap<string, readonly Overload[]> {
   return FUNCTIONS
 }
@@ -72,8 +80,9 @@ export function mayChange(name: FunctionName): boolean {
 
 /** Null: no function has this name. Throws InvalidRequestError when none of the name takes these arguments, or several do. */
 export function resolveFunction(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
-  const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : undefined
   const users = site.userFunctions?.(name) ?? []
+  const added = users.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
+  const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : added
   if (overloads === undefined && users.length === 0) return null
   const candidates: CqlFunction[] = []
   for (const overload of overloads ?? []) {

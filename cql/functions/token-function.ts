@@ -6,15 +6,16 @@ import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite, ScalarFunction } from "./function.ts"
 import { native } from "./function.ts"
 
-/** token(): the partitioner's token of a partition key of the statement's table. */
-export function tokenFunction(_args: readonly FunctionArgument[], site: FunctionSite): ScalarFunction | null {
+/** token(): the partitioner's token of a partition key of the statement's table; without a table, of a key made of the arguments. */
+export function tokenFunction(given: readonly FunctionArgument[], site: FunctionSite): ScalarFunction | null {
   const table = site.table
-  if (table === null) return null
+  const argumentTypes = (table?.partitionKey ?? given).map(({ type }) => type)
+  if (argumentTypes.length === 0 || !argumentTypes.every((type) => type !== null)) return null
   return {
-    kind: "scalar", name: "token", argumentTypes: table.partitionKey.map((column) => column.type), returnType: native("bigint"), deterministic: true,
+    kind: "scalar", name: "token", argumentTypes, returnType: native("bigint"), deterministic: true,
     execute: (args) => {
       if (args.includes(null)) return null
-      const values = namedPartition(table.keyForms.partition, args as readonly Buffer[])
+      const values = namedPartition(table?.keyForms.partition ?? null, args as readonly Buffer[])
       const long = values.length === 1 ? undefined : values.find(({ length }) => length > MAX_KEY_SIZE)
       if (long !== undefined) throw new InvalidRequestError(`Key length of ${long.length} is longer than maximum of ${MAX_KEY_SIZE}`)
       const key = serializePartitionKey(values)

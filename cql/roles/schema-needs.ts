@@ -41,7 +41,7 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
     case "createIndex":
       return table("ALTER", statement.table.name)
     case "createView":
-      return table("ALTER", statement.baseTable.name)
+      return table("ALTER", baseTable(site.schema, keyspace, statement.baseTable.name) ?? statement.baseTable.name)
     case "dropIndex":
     case "alterView":
     case "dropView": {

@@ -18,8 +18,10 @@ import { alteredOptions } from "./options.ts"
 import { renameInWhereClause } from "./where-text.ts"
 import { expandUserTypes, isCounter, resolveType } from "./types.ts"
 import { testType } from "../statements/value-compatibility.ts"
-import { virtualName } from "./view-columns.ts"
+import { hiddenName } from "./view-columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
+import { checkNoAlias, renamedInDefinition } from "../views/view-dependencies.ts"
+import { withMasksOf } from "../views/view-masks.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
@@ -72,10 +74,9 @@ function altered(alteration: TableAlteration, alteree: Alteree, nowMicros: numbe
 function alterMask({ mask, column: name, ifExists }: Alteration<"mask">, { table, views, masks }: Alteree): TableDescriptor[] {
   if (mask !== null) checkMasksEnabled(masks.functions)
   if (visible(table, name) === undefined && !ifExists) throw new InvalidRequestError(`Column with name '${name}' doesn't exist on table '${table.name}'`)
-  return [table, ...views].map((each) => {
-    const column = visible(each, name)
-    return column === undefined ? each : { ...each, columns: each.columns.map((other) => (other === column ? withMask(column, mask, masks) : other)) }
-  })
+  const masked = visible(table, name)
+  const next = { ...table, columns: table.columns.map((column) => (column === masked ? withMask(column, mask, masks) : column)) }
+  return [next, ...views.map((view) => withMasksOf(next, view))]
 }
 
 function addColumns(alteration: Alteration<"add">, { keyspace, table, views, masks }: Alteree): TableDescriptor[] {
@@ -87,6 +88,7 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
       if (alteration.ifNotExists) continue
       throw new InvalidRequestError(`Column with name '${definition.name}' already exists`)
     }
+    checkNoAlias(views, definition.name)
     // Also where masks are switched off, as in Cassandra.
     const column = withMask(newColumn(definition, next, keyspace, views.length === 0), definition.mask, masks)
     next = { ...next, columns: [...next.columns, column], nextColumnId: Math.max(next.nextColumnId, column.id + 1) }
@@ -158,7 +160,7 @@ function viewWithColumn(table: TableDescriptor, added: ColumnDescriptor): TableD
     return withViewColumn(table, { ...added, id: pair.view }, { ...view, selected: [...view.selected, pair] })
   }
   if (view.newKeyColumns.length > 0) return table
-  const column: ColumnDescriptor = { ...added, id: pair.view, name: virtualName(added.name), hidden: "virtual" }
+  const column: ColumnDescriptor = { ...added, id: pair.view, name: hiddenName("virtual", added.name), hidden: "virtual" }
   return withViewColumn(table, column, { ...view, virtual: [...view.virtual, pair] })
 }
 
@@ -221,7 +223,9 @@ function renameColumns(alteration: Alteration<"rename">, { table, views }: Alter
       )
     }
     checkColumnName(to)
-    tables = tables.map((each) => renamed(each, from, to))
+    checkNoAlias(views, to)
+    const following = tables.filter(({ view }) => view?.written === undefined)
+    tables = tables.map((each) => (following.includes(each) ? renamed(each, from, to) : renamedInDefinition(each, following, from, to)))
   }
   return [...tables]
 }

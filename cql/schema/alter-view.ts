@@ -8,6 +8,7 @@ import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchange
 import { alteredOptions } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
+import { checkNoViewsOn } from "../views/view-dependencies.ts"
 
 export function alterView(statement: AlterViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, session)
@@ -39,6 +40,7 @@ export function dropView(statement: DropViewStatement, session: string | null): 
     checkModifiable(schema, descriptor, keyspaceName, `DROP <table ${keyspaceName}.${statement.view.name}>`)
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
+    checkNoViewsOn(found.keyspace, found.view)
     return changed(withKeyspace(descriptor, withoutTable(found.keyspace, found.view.name)), "DROPPED", "TABLE", keyspaceName, found.view.name)
   }
 }

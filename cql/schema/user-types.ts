@@ -9,6 +9,7 @@ import type { AlterTypeStatement, CreateTypeStatement, DropTypeStatement, TypeFi
 import type { SchemaPlan } from "../plan.ts"
 import { changed, checkModifiable, findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace, withType } from "./edit.ts"
 import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "./types.ts"
+import { checkTypeChange } from "../views/view-dependencies.ts"
 
 type Transform = SchemaPlan["transform"]
 type Field = TypeDescriptor["fields"][number]
@@ -59,6 +60,7 @@ export function alterType(statement: AlterTypeStatement, session: string | null)
     }
     const fields = alteredFields(statement.alteration, found.type, found.keyspace)
     if (fields === found.type.fields) return unchanged(descriptor)
+    checkTypeChange(found.keyspace, found.type, fields)
     const next = withChangedType(found.keyspace, { name, fields })
     return changed(withKeyspace(descriptor, next), "UPDATED", "TYPE", keyspaceName, name)
   }

@@ -3,77 +3,94 @@
 // Ids like those of any table: key columns in key order, then the selected others by name; behind them the hidden columns
 // in which the engine keeps its evidence (views.md): a context column for each new key column and filter column, when
 // there is no new key column a virtual column for each regular column that is not selected, and the witness.
+// A computed value has no cells: its sources are stored instead, in hidden columns unless the view has them already.
 import { viewEqualForms } from "../../data/key-forms.ts"
-import type { ColumnDescriptor, TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
+import type { ViewSelection } from "../views/view-selection.ts"
+import type { ViewSource } from "../views/view-source.ts"
 import { HIDDEN_NAME_PREFIX } from "./columns.ts"
 import type { ViewWhere } from "./view-where.ts"
+
+type Pair = ViewDescriptor["selected"][number]
 
 /** Collects the view's columns; ids count up. REQUIRES: every key column before `finish`. */
 export class ViewColumns {
   readonly columns: ColumnDescriptor[] = []
-  readonly #base: TableSchema
-  readonly #keyNames: string[] = []
+  readonly #source: ViewSource
+  readonly #selection: ViewSelection
+  readonly #key: ColumnSchema[] = []
 
-  constructor(base: TableSchema) {
-    this.#base = base
+  constructor(source: ViewSource, selection: ViewSelection) {
+    this.#source = source
+    this.#selection = selection
   }
 
   /** `descending` undefined: as in the base. */
   key(name: string, kind: "partition_key" | "clustering", position: number, descending: boolean | undefined): void {
-    const base = this.#column(name)
+    const base = this.#selection.columns.get(name) as ColumnSchema
     // In the partition key it tells the order of the keys of IN, as in Cassandra.
     const reversed = kind === "clustering" ? (descending ?? base.reversed) : base.reversed
-    this.#keyNames.push(name)
-    this.columns.push({ id: this.columns.length, name, type: base.type, kind, position, reversed, hidden: null, ...maskOf(base) })
+    this.#key.push(base)
+    this.columns.push({ id: this.columns.length, name, type: base.type, kind, position, reversed, hidden: null })
   }
 
-  finish(statement: CreateViewStatement, selected: ReadonlySet<string>, where: ViewWhere): ViewDescriptor {
-    const base = this.#base
-    const keyNames = new Set(this.#keyNames)
-    const keyColumns = this.#keyNames.map((name) => this.#column(name))
-    const newKeyColumns = keyColumns.filter((column) => column.kind === "regular")
-    const filterColumns = base.regulars.filter((column) => where.filtered.has(column.name) && !keyNames.has(column.name))
-    const plain = base.regulars.filter((column) => selected.has(column.name) && !keyNames.has(column.name))
-    const selectedPairs = plain.map((column) => ({ base: column.id, view: this.#add(column.name, column, null) }))
-    const context = [...newKeyColumns, ...filterColumns].map((column) => ({ base: column.id, view: this.#add(contextName(column.name), column, "context") }))
-    const unselected = newKeyColumns.length > 0 ? [] : base.regulars.filter((column) => !selected.has(column.name) && !where.filtered.has(column.name))
-    const virtual = unselected.map((column) => ({ base: column.id, view: this.#add(virtualName(column.name), column, "virtual") }))
+  finish(statement: CreateViewStatement, where: ViewWhere): ViewDescriptor {
+    const source = this.#source
+    const { base } = source
+    const { columns, written } = this.#selection
+    const keyColumns = this.#key.map(({ id }) => id)
+    const filtered = where.filters.map(({ column }) => column)
+    const newKeyColumns = source.evidenceOf(keyColumns)
+    const filterColumns = base.regulars.filter((column) => filtered.includes(column.id) && !newKeyColumns.includes(column))
+    const values = [...columns.values()].filter((column) => !this.#key.includes(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const selected = values.filter(({ id }) => source.computation(id) === null).map((column) => this.#hold(column, null))
+    const context = [...newKeyColumns, ...filterColumns].map((column) => this.#hold(column, "context"))
+    const holders = new Map([...context, ...selected, ...keyColumns.map((id, view) => ({ base: id, view }))].map((pair) => [pair.base, pair.view]))
+    for (const { id, name, type } of values) {
+      const computation = source.computation(id)
+      if (computation === null) continue
+      for (const column of source.sourcesOf(id).filter((each) => !holders.has(each.id))) {
+        const pair = this.#hold(column, "source")
+        selected.push(pair)
+        holders.set(pair.base, pair.view)
+      }
+      const sources = computation.sources.map((each) => holders.get(each) as ColumnId)
+      this.#add({ name, type, hidden: null, computed: { text: computation.text, sources } })
+    }
+    const unselected = newKeyColumns.length > 0 ? [] : base.regulars.filter(({ id }) => !holders.has(id))
+    const computed = [...new Set([...keyColumns, ...filtered])].flatMap((id) => source.computation(id) ?? [])
     return {
       baseTable: base.id,
-      includeAllColumns: statement.selectors === null,
+      includeAllColumns: statement.selectors === null && written === null,
       whereClause: where.text,
-      keyColumns: keyColumns.map((column) => column.id),
-      newKeyColumns: newKeyColumns.map((column) => column.id),
-      selected: selectedPairs,
+      keyColumns,
+      newKeyColumns: newKeyColumns.map(({ id }) => id),
+      selected,
       context,
-      virtual,
-      witness: this.#add(WITNESS_NAME, { type: nativeType("boolean") }, "witness"),
+      virtual: unselected.map((column) => this.#hold(column, "virtual")),
+      witness: this.#add({ name: WITNESS_NAME, type: nativeType("boolean"), hidden: "witness" }),
       filters: where.filters,
-      ...viewEqualForms(this.columns.slice(0, keyColumns.length), keyColumns),
+      ...viewEqualForms(this.columns.slice(0, keyColumns.length), this.#key),
+      ...(computed.length === 0 ? {} : { computed }),
+      ...(written === null ? {} : { written }),
     }
   }
 
-  #column(name: string): ColumnDescriptor {
-    return this.#base.columnByName.get(name) as ColumnDescriptor
+  /** Adds a column for the cells of one of the base. */
+  #hold({ id, name, type }: ColumnSchema, hidden: ColumnDescriptor["hidden"]): Pair {
+    return { base: id, view: this.#add({ name: hidden === null ? name : hiddenName(hidden, name), type, hidden }) }
   }
 
-  #add(name: string, base: Pick<ColumnDescriptor, "type" | "mask">, hidden: ColumnDescriptor["hidden"]): number {
-    const id = this.columns.length
-    this.columns.push({ id, name, type: base.type, kind: "regular", position: -1, reversed: false, hidden, ...(hidden === null ? maskOf(base) : {}) })
-    return id
+  #add(column: Pick<ColumnDescriptor, "name" | "type" | "hidden" | "computed">): ColumnId {
+    const { name, type, ...rest } = column
+    return this.columns.push({ id: this.columns.length, name, type, kind: "regular", position: -1, reversed: false, ...rest }) - 1
   }
-}
-
-function maskOf({ mask }: Pick<ColumnDescriptor, "mask">): Pick<ColumnDescriptor, "mask"> {
-  return mask === undefined ? {} : { mask }
 }
 
 const WITNESS_NAME = `${HIDDEN_NAME_PREFIX}witness`
-function contextName(column: string): string {
-  return `${HIDDEN_NAME_PREFIX}context ${column}`
-}
-export function virtualName(column: string): string {
-  return `${HIDDEN_NAME_PREFIX}virtual ${column}`
+
+export function hiddenName(role: HiddenRole, column: string): string {
+  return `${HIDDEN_NAME_PREFIX}${role} ${column}`
 }

@@ -3,21 +3,25 @@ import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
+import { columnNode, columnsIn, selectorName, selectorOf } from "../views/expression-tree.ts"
+import { rowKeyOf } from "../views/view-source.ts"
 
-/** The same view with the whole key of its base in its key, each column once, the key selected, and neither aliases nor static columns. It may be wrong in other ways. */
-export function correctedView(statement: CreateViewStatement, base: TableSchema): CreateViewStatement {
-  const primaryKey = correctedKey(statement.primaryKey, base)
-  const inKey = [...primaryKey.partitionKey, ...primaryKey.clustering]
-  const statics = new Set(base.statics.map(({ name }) => name))
-  const { selectors } = statement
-  if (selectors === null && statics.size === 0) return { ...statement, primaryKey }
-  const selected = selectors === null ? base.columns.map(({ name }) => name) : selectors.flatMap(({ selectable }) => (selectable.kind === "column" ? [selectable.name] : []))
-  const names = [...new Set([...selected, ...inKey])].filter((name) => !statics.has(name))
-  return { ...statement, primaryKey, selectors: names.map((name): Selector => ({ selectable: { kind: "column", name }, alias: null, text: quoteIdentifier(name) })) }
+/** The same view with the whole key of its base in its key, each column once, the key selected, and no static columns. It may be wrong in other ways. */
+export function correctedView(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
+  const plain = (name: string): Selector => selectorOf(columnNode(name), name)
+  const given = statement.selectors ?? from.columns.map(({ name }) => plain(name))
+  const nameInView = (name: string): string => given.find(({ selectable }) => selectable.kind === "column" && selectable.name === name)?.alias ?? name
+  const meant = (names: readonly string[]): string[] => names.map((name) => (given.map(selectorName).includes(name) ? name : nameInView(name)))
+  const { partitionKey, clustering } = statement.primaryKey
+  const primaryKey = correctedKey({ partitionKey: meant(partitionKey), clustering: meant(clustering) }, rowKeyOf(from).map(nameInView))
+  if (statement.selectors === null && from.statics.length === 0) return { ...statement, primaryKey }
+  const unselected = [...primaryKey.partitionKey, ...primaryKey.clustering].filter((name) => !given.map(selectorName).includes(name))
+  const isStatic = (name: string): boolean => from.columnByName.get(name)?.kind === "static"
+  const selectors = [...given, ...unselected.map(plain)].filter(({ selectable }) => !columnsIn(selectable).some(isStatic))
+  return { ...statement, primaryKey, selectors }
 }
 
-function correctedKey({ partitionKey, clustering }: PrimaryKeyDefinition, base: TableSchema): PrimaryKeyDefinition {
-  const baseKey = [...base.partitionKey, ...base.clustering].map(({ name }) => name)
+function correctedKey({ partitionKey, clustering }: PrimaryKeyDefinition, baseKey: readonly string[]): PrimaryKeyDefinition {
   const partition = [...new Set(partitionKey)]
   return { partitionKey: partition, clustering: [...new Set([...clustering, ...baseKey])].filter((name) => !partition.includes(name)) }
 }
@@ -29,6 +33,7 @@ export function viewText({ view, selectors, baseTable, primaryKey }: CreateViewS
   const { partitionKey, clustering } = primaryKey
   const partition = partitionKey.length === 1 ? list(partitionKey) : `(${list(partitionKey)})`
   const key = clustering.length === 0 ? partition : `${partition}, ${list(clustering)}`
-  const selection = selectors === null ? "*" : selectors.map(({ text }) => text).join(", ")
-  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${written(baseTable)} WHERE ${whereClause} PRIMARY KEY (${key})`
+  const selection = selectors === null ? "*" : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
+  const where = whereClause === "" ? "" : ` WHERE ${whereClause}`
+  return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${written(baseTable)}${where} PRIMARY KEY (${key})`
 }

@@ -1,7 +1,7 @@
 // The WHERE clause of CREATE MATERIALIZED VIEW: every column of the view's key must be restricted, other columns only by
 // IS NOT NULL. What goes beyond IS NOT NULL becomes a filter of the view. With materialized_view_extensions_enabled any column may have
 // such conditions, and columns of the key that have none are not null.
-import type { ColumnSchema, Schema, TableSchema, ViewFilter } from "../../data/schema.ts"
+import type { ColumnId, ColumnSchema, Schema, TableSchema, ViewFilter } from "../../data/schema.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -13,16 +13,16 @@ import type { CreateViewStatement } from "../language/ast-schema.ts"
 import { BindVariables, NO_VALUES } from "../statements/bind-variables.ts"
 import { cqlLiteral } from "../statements/cql-literal.ts"
 import { compileTerm } from "../statements/compile-term.ts"
-import { undefinedColumn } from "../statements/find-table.ts"
 import type { ViewRelation } from "./where-text.ts"
 import { referencesDuration } from "./types.ts"
 import { UNSET, columnReceiver } from "../statements/term.ts"
 import { termCql } from "../statements/term-text.ts"
+import { columnNode } from "../views/expression-tree.ts"
+import type { ViewSelection } from "../views/view-selection.ts"
+import { type ViewSource, notNull } from "../views/view-source.ts"
 
 export interface ViewWhere {
   readonly text: string
-  /** Names of columns that are compared with a value. */
-  readonly filtered: ReadonlySet<string>
   readonly filters: readonly ViewFilter[]
 }
 
@@ -33,8 +33,10 @@ export interface WhereScope {
   readonly functions: FunctionContext
 }
 
-/** `keyColumns`: names of the view's primary key columns. Throws InvalidRequestError. */
-export function viewWhere(statement: CreateViewStatement, base: TableSchema, keyColumns: readonly string[], scope: WhereScope): ViewWhere {
+/** A name is that of a column of FROM or, where there is none, an alias. Throws InvalidRequestError. */
+export function viewWhere(statement: CreateViewStatement, source: ViewSource, selection: ViewSelection, scope: WhereScope): ViewWhere {
+  const { from } = source
+  const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
   const compared = new Set<string>()
   const relations = statement.where.map((relation) => checkedRelation(statement, relation))
@@ -44,11 +46,15 @@ export function viewWhere(statement: CreateViewStatement, base: TableSchema, key
   const illegal = new Set<string>()
   const restricted = new Set<string>()
   for (const relation of relations) {
-    const column = base.columnByName.get(relation.column)
-    if (column === undefined) throw undefinedColumn(relation.column, base)
+    const name = relation.column
+    const column = (from.columnByName.has(name) ? undefined : selection.columns.get(name)) ?? source.resolve(columnNode(name), name)
     restricted.add(column.name)
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
+      // Outside the key Cassandra ignores it, and so do views that Cassandra could have.
+      if (selection.written === null) continue
+      checkFilterColumn(column, true)
+      filters.push(notNull(column.id))
       continue
     }
     const isEqual = relation.kind === "in" || relation.operator === "="
@@ -60,17 +66,31 @@ export function viewWhere(statement: CreateViewStatement, base: TableSchema, key
     // Also a column of the view's key: Cassandra compares with keys of the base alone.
     else if (column.position < 0) illegal.add(column.name)
     filtered.add(column.name)
-    const { filter, text } = viewFilter(relation, base, column, scope)
+    const { filter, text } = viewFilter(relation, from, column, scope)
     filters.push(filter)
     texts.push(text)
   }
-  const open = keyColumns.filter((name) => !restricted.has(name))
+  const open = keyNames.filter((name) => !restricted.has(name) && isUnderOwnName(selection, name))
   if (isExtended) for (const name of open) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
   else if (open.length > 0) throw new InvalidRequestError(`Primary key columns ${open.join(", ")} must be restricted with 'IS NOT NULL' or otherwise`)
   if (illegal.size > 0) {
     throw new InvalidRequestError(`Non-primary key columns can only be restricted with 'IS NOT NULL' (got: ${[...illegal].join(",")} restricted illegally)`)
   }
-  return { text: texts.join(" AND "), filtered, filters }
+  const key = keyNames.map((name) => (selection.columns.get(name) as ColumnSchema).id)
+  return { text: texts.join(" AND "), filters: neededFilters([...source.inheritedFilters(), ...filters], key, source) }
+}
+
+function isUnderOwnName({ written }: ViewSelection, name: string): boolean {
+  return written === null || written.selectors.some((selector) => selector.name === name && selector.text === quoteIdentifier(name))
+}
+
+/** With IS NOT NULL for the sources of computed columns, and without it wherever the key or another filter implies it. */
+function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[], source: ViewSource): ViewFilter[] {
+  const evidenceOf = (ids: readonly ColumnId[]): ColumnId[] => source.evidenceOf(ids).map(({ id }) => id)
+  const comparisons = filters.filter(({ operator }) => operator !== "IS NOT NULL")
+  const implied = new Set([...key, ...evidenceOf(key), ...comparisons.map(({ column }) => column)])
+  const filtered = filters.map(({ column }) => column)
+  return [...comparisons, ...[...new Set([...filtered, ...evidenceOf(filtered)])].filter((id) => !implied.has(id)).map(notNull)]
 }
 
 /** A filter is judged by one cell of the row. */

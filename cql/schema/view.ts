@@ -6,13 +6,15 @@
 // Cassandra's warning that views are experimental is left out on purpose: ours are not.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
-import type { TableDescriptor, TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import type { ColumnId, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { AlreadyExistsError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { CreateViewStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { undefinedColumn } from "../statements/find-table.ts"
+import { withMasksOf } from "../views/view-masks.ts"
+import { type ViewSelection, viewSelection } from "../views/view-selection.ts"
+import { ViewSource } from "../views/view-source.ts"
 import { checkClusteringOrder } from "./columns.ts"
 import { changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, writtenName } from "./edit.ts"
 import { rowsOfGroups, withGroups } from "./grouped-view.ts"
@@ -41,9 +43,7 @@ export function createView(statement: CreateViewStatement, session: string | nul
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.baseTable.name}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
-    const base = findTable(keyspace, statement.baseTable.name)
-    // Views are no tables here.
-    if (base === null || base.view !== null) throw new InvalidRequestError(`Base table '${statement.baseTable.name}' doesn't exist`)
+    const base = selectedFrom(keyspace, statement.baseTable.name, functions)
     const existing = findTable(keyspace, name)
     if (existing !== null) {
       if (existing.view === null) throw new InvalidRequestError(`Cannot create materialized view '${name}' - a table with the same name already exists`)
@@ -58,8 +58,17 @@ export function createView(statement: CreateViewStatement, session: string | nul
   }
 }
 
+/** A table, or a view that has a row for each of some rows of one. */
+function selectedFrom(keyspace: KeyspaceDescriptor, name: string, { hasViewExtensions }: FunctionContext): TableDescriptor {
+  const from = findTable(keyspace, name)
+  if (from === null || (from.view !== null && hasViewExtensions !== true)) throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
+  if (from.view?.groups === undefined) return from
+  throw new InvalidRequestError(`Cannot create a materialized view on '${name}', which has aggregates: select from what '${name}' selects from`)
+}
+
 interface ViewInput {
   readonly statement: CreateViewStatement
+  /** Behind FROM: a table or a view. */
   readonly base: TableDescriptor
   readonly scope: WhereScope
   readonly id: number
@@ -99,21 +108,21 @@ function worksAsView(input: ViewInput): ViewDescriptor | null {
 
 function buildView({ statement, base, scope, id, newUuid }: ViewInput): TableDescriptor {
   const name = statement.view.name
-  checkBase(base, name)
-  const resolved = resolveTable(base)
-  const selected = selectedColumns(statement, resolved)
-  checkPrimaryKey(statement, resolved, selected)
+  const isExtended = scope.functions.hasViewExtensions === true
+  const source = new ViewSource(resolveTable(base), scope.schema)
+  checkBase(source.base.descriptor, name)
+  const selection = viewSelection(statement, source, isExtended)
+  const key = checkedPrimaryKey(statement, selection)
   const descending = viewDirections(statement)
-  checkCoverage(statement, resolved, scope.functions.hasViewExtensions === true ? MAX_NEW_KEY_COLUMNS : 1)
-  const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
-  const where = viewWhere(statement, resolved, keyNames, scope)
+  checkCoverage(name, key, source, isExtended ? MAX_NEW_KEY_COLUMNS : 1)
+  const where = viewWhere(statement, source, selection, scope)
   const given = viewOptions(statement)
   checkTableName(base.keyspace, name)
-  const builder = new ViewColumns(resolved)
+  const builder = new ViewColumns(source, selection)
   statement.primaryKey.partitionKey.forEach((column, position) => builder.key(column, "partition_key", position, false))
   statement.primaryKey.clustering.forEach((column, position) => builder.key(column, "clustering", position, descending.get(column)))
-  const view = builder.finish(statement, selected, where)
-  return {
+  const view = builder.finish(statement, where)
+  return withMasksOf(source.base.descriptor, {
     id,
     uuid: given.uuid ?? newUuid(),
     keyspace: base.keyspace,
@@ -125,7 +134,7 @@ function buildView({ statement, base, scope, id, newUuid }: ViewInput): TableDes
     view,
     epoch: 0,
     truncationEpoch: 0,
-  }
+  })
 }
 
 function checkBase(base: TableDescriptor, view: string): void {
@@ -135,31 +144,14 @@ function checkBase(base: TableDescriptor, view: string): void {
   }
 }
 
-/** Names of the selected columns; key columns of the view are among them. */
-function selectedColumns(statement: CreateViewStatement, base: TableSchema): ReadonlySet<string> {
-  const names = new Set<string>()
-  if (statement.selectors === null) for (const column of base.columns) names.add(column.name)
-  for (const { selectable, alias, text } of statement.selectors ?? []) {
-    if (alias !== null) throw new InvalidRequestError(`Cannot use aliases when defining a materialized view (got ${text} AS ${alias})`)
-    if (selectable.kind !== "column") throw new InvalidRequestError(`Can only select columns by name when defining a materialized view (got ${text})`)
-    if (!base.columnByName.has(selectable.name)) {
-      throw undefinedColumn(selectable.name, base)
-    }
-    names.add(selectable.name)
-  }
-  for (const { name } of base.statics) {
-    if (names.has(name)) throw new InvalidRequestError(`Cannot include static column '${name}' in materialized view '${statement.view.name}'`)
-  }
-  return names
-}
-
-function checkPrimaryKey(statement: CreateViewStatement, base: TableSchema, selected: ReadonlySet<string>): void {
+/** What its columns are in the base. */
+function checkedPrimaryKey(statement: CreateViewStatement, { columns }: ViewSelection): ColumnId[] {
   const view = statement.view.name
   const { partitionKey, clustering } = statement.primaryKey
   if (partitionKey.length === 0) throw new InvalidRequestError(`Must provide at least one partition key column for materialized view '${view}'`)
   const seen = new Set<string>()
-  for (const name of [...partitionKey, ...clustering]) {
-    const column = selected.has(name) ? base.columnByName.get(name) : undefined
+  return [...partitionKey, ...clustering].map((name) => {
+    const column = columns.get(name)
     if (column === undefined) throw new InvalidRequestError(`Unknown column '${name}' referenced in PRIMARY KEY for materialized view '${view}'`)
     if (seen.has(name)) throw new InvalidRequestError(`Duplicate column '${name}' in PRIMARY KEY clause for materialized view '${view}'`)
     seen.add(name)
@@ -169,7 +161,8 @@ function checkPrimaryKey(statement: CreateViewStatement, base: TableSchema, sele
     }
     if (isCounter(column.type)) throw new InvalidRequestError(`counter type is not supported for PRIMARY KEY column '${name}'`)
     if (referencesDuration(column.type)) throw new InvalidRequestError(`duration type is not supported for PRIMARY KEY column '${name}'`)
-  }
+    return column.id
+  })
 }
 
 /** Clustering column to whether it descends; empty when nothing is said. */
@@ -183,15 +176,13 @@ function viewDirections(statement: CreateViewStatement): ReadonlyMap<string, boo
   return order
 }
 
-function checkCoverage(statement: CreateViewStatement, base: TableSchema, maxAdded: number): void {
-  const view = statement.view.name
-  const keyNames = new Set([...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering])
-  const baseKey = [...base.partitionKey, ...base.clustering].map((column) => column.name)
-  const missing = baseKey.filter((name) => !keyNames.has(name))
+function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSource, maxAdded: number): void {
+  const { base } = source
+  const missing = [...base.partitionKey, ...base.clustering].filter(({ id }) => !key.includes(id)).map(({ name }) => name)
   if (missing.length > 0) {
     throw new InvalidRequestError(`Cannot create materialized view '${view}' without primary key columns ${missing.join(", ")} from base table '${base.name}'`)
   }
-  const added = [...keyNames].filter((name) => !baseKey.includes(name))
+  const added = source.evidenceOf(key).map(({ name }) => name)
   if (added.length > maxAdded) {
     const most = maxAdded === 1 ? "one non-primary key column" : `${maxAdded} non-primary key columns`
     throw new InvalidRequestError(`Cannot include more than ${most} in materialized view primary key (got ${added.join(", ")})`)

@@ -13,7 +13,8 @@ import { writtenPartitionKey } from "../../data/key-forms.ts"
 import { splitPartitionKey } from "../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags, simpleColumnsAt } from "../../data/row-format.ts"
-import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import type { ColumnSchema, Evaluator, TableSchema } from "../../data/schema.ts"
+import { evaluatorOf } from "../views/computation.ts"
 import type { RowValues } from "./select-expression.ts"
 import { assembleCollection } from "./select-collections.ts"
 
@@ -25,6 +26,7 @@ export class RowReader implements RowValues {
   readonly #clusteringSlots: readonly number[]
   readonly #staticSlots: readonly number[]
   readonly #regularSlots: readonly number[]
+  readonly #computed: readonly { readonly slot: number; readonly evaluate: Evaluator; readonly sources: readonly number[] }[]
   /** By column id; -1: not wanted. Statics and regulars only. */
   readonly #slotById: Int16Array
   readonly #keyColumns: number
@@ -39,7 +41,14 @@ export class RowReader implements RowValues {
   readonly #cells: (readonly Cell[])[]
 
   /** `needsCells`: `cells` will be asked for. */
-  constructor(table: TableSchema, columns: readonly ColumnSchema[], needsCells: boolean) {
+  constructor(table: TableSchema, wanted: readonly ColumnSchema[], needsCells: boolean) {
+    // The sources of computed columns get slots behind those that are wanted.
+    const columns = [...wanted]
+    const slotOf = (column: ColumnSchema): number => (columns.includes(column) ? columns.indexOf(column) : columns.push(column) - 1)
+    this.#computed = wanted.flatMap(({ computed }, slot) => {
+      if (computed === undefined) return []
+      return [{ slot, evaluate: evaluatorOf(table, computed), sources: computed.sources.map((id) => slotOf(table.columnById[id] as ColumnSchema)) }]
+    })
     this.columns = columns
     const slotsOf = (kind: ColumnSchema["kind"]): number[] => columns.flatMap((column, slot) => (column.kind === kind ? [slot] : []))
     this.#keySlots = slotsOf("partition_key")
@@ -85,6 +94,14 @@ export class RowReader implements RowValues {
     if (this.#regularSlots.length === 0) return
     this.#clear(this.#regularSlots)
     this.#load(bytes, from, nowSeconds)
+    if (this.#computed.length > 0) this.#compute()
+  }
+
+  #compute(): void {
+    for (const { slot, evaluate, sources } of this.#computed) {
+      const value = evaluate(sources.map((source) => this.value(source)))
+      if (value !== null) this.#set(slot, value, 0, value.length)
+    }
   }
 
   /** The row's clustering values only, and those of its partition key as they were written. */

@@ -34,6 +34,7 @@ export function cellAttributeExpression(table: TableSchema, node: CellAttributeN
   if (column.kind === "partition_key" || column.kind === "clustering") {
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on PRIMARY KEY part ${column.name}`)
   }
+  if (column.computed !== undefined) throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)
   const slot = compiler.slotOf(column)
   // A part is compiled as a selection of its own too: it says what it refuses, and what it is called.
   if (operand.kind === "column") return attributeOfColumn(attribute, column, slot)

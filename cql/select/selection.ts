@@ -29,7 +29,8 @@ export interface Selection {
 export function compileSelection(table: TableSchema, statement: SelectStatement, context: TermContext): Selection {
   const compiler = new SelectableCompiler(table, context)
   const named = statement.selectors === null ? table.columns.map((column) => ({ expression: compiler.column(column), name: column.name })) : compileSelectors(statement, compiler)
-  const plain = statement.json || (context.hidesMasked === true && compiler.fetched.some(({ mask }) => mask !== undefined)) ? null : plainColumns(table, statement)
+  const isStored = ({ mask, computed }: ColumnSchema): boolean => computed === undefined && (mask === undefined || context.hidesMasked !== true)
+  const plain = statement.json || !compiler.fetched.every(isStored) ? null : plainColumns(table, statement)
   const outputs = statement.json ? [{ expression: jsonRow(named), name: "[json]" }] : named
   return {
     plain,

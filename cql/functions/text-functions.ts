@@ -1,0 +1,31 @@
+// lower() and upper(), which Cassandra lacks. They map code point by code point, whatever the language: ß stays ß.
+import { Buffer } from "../../runtime/pure.ts"
+import { LOWER_CASE_RUNS, UPPER_CASE_RUNS } from "./case-mappings.ts"
+import { type Overload, type ScalarFunction, asBuffer, native } from "./function.ts"
+
+export function textFunctions(): [string, readonly Overload[]][] {
+  return [["lower", [caseFunction("lower", LOWER_CASE_RUNS)]], ["upper", [caseFunction("upper", UPPER_CASE_RUNS)]]]
+}
+
+function caseFunction(name: string, runs: string): ScalarFunction {
+  let mapping: ReadonlyMap<string, string> | null = null
+  return {
+    kind: "scalar", name, argumentTypes: [native("text")], returnType: native("text"), deterministic: true,
+    execute: ([value]) => {
+      if (value === null || value === undefined) return null
+      mapping ??= expand(runs)
+      let mapped = ""
+      for (const character of asBuffer(value).toString()) mapped += mapping.get(character) ?? character
+      return Buffer.from(mapped)
+    },
+  }
+}
+
+function expand(runs: string): ReadonlyMap<string, string> {
+  const mapping = new Map<string, string>()
+  for (const run of runs.trim().split(/\s+/)) {
+    const [first, last, step, distance] = run.split(":").map((hex) => Number.parseInt(hex, 16)) as [number, number, number, number]
+    for (let code = first; code <= last; code += step) mapping.set(String.fromCodePoint(code), String.fromCodePoint(code + distance))
+  }
+  return mapping
+}

@@ -1,0 +1,68 @@
+// What ALTER and DROP must see to because a view with a written definition stands on what they change.
+import type {
+  ColumnDescriptor, Computation, KeyspaceDescriptor, TableDescriptor, TypeDescriptor, ViewDescriptor, WrittenView,
+} from "../../data/schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { parseWhere } from "../language/parse-relations.ts"
+import { TokenStream } from "../language/token-stream.ts"
+import { referencesUserType } from "../schema/types.ts"
+import { renameInWhereClause } from "../schema/where-text.ts"
+import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
+
+/** Before a view is dropped. Throws InvalidRequestError. */
+export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
+  const names = keyspace.tables.filter(({ view }) => view?.written?.from === id).map(({ name }) => name)
+  if (names.length === 0) return
+  throw new InvalidRequestError(`Cannot drop a materialized view when materialized views still depend on it (${names.join(", ")})`)
+}
+
+/** Before a table gets a column of this name, which would take the place of an alias in a WHERE clause. Throws InvalidRequestError. */
+export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
+  const isFollowing = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
+  for (const { name, view } of views) {
+    if (view?.written === undefined || view.whereClause === "" || !isFollowing(view.written.from)) continue
+    if (!parseWhere(new TokenStream(view.whereClause)).some((relation) => "column" in relation && relation.column === column)) continue
+    throw new InvalidRequestError(`Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`)
+  }
+}
+
+/** The view once a column of the tables `renamed` is called `to`. Its own columns keep their names: `id` becomes `key AS id`. */
+export function renamedInDefinition(table: TableDescriptor, renamed: readonly TableDescriptor[], from: string, to: string): TableDescriptor {
+  const view = table.view as ViewDescriptor
+  const written = view.written as WrittenView
+  if (!renamed.some(({ id }) => id === written.from)) return table
+  // Its aggregates name the columns of its rows, and are described as if they named those of the table.
+  if (view.groups !== undefined) throw cannotRename(from, table)
+  const selectors = written.selectors.map(({ name, text }) => ({
+    name, text: expressionCql(replaceColumns(parseExpression(text), (column) => columnNode(column === from ? to : column))),
+  }))
+  return { ...table, view: { ...view, whereClause: renameInWhereClause(view.whereClause, from, to), written: { ...written, selectors } } }
+}
+
+function cannotRename(column: string, view: TableDescriptor): InvalidRequestError {
+  return new InvalidRequestError(`Cannot rename column ${quoteIdentifier(column)}: materialized view ${view.name} depends on its name. Drop the view first`)
+}
+
+/** Before a user type gets these fields: no computation may lose a field, and no stored key may change. Throws InvalidRequestError. */
+export function checkTypeChange(keyspace: KeyspaceDescriptor, type: TypeDescriptor, fields: TypeDescriptor["fields"]): void {
+  const renamed = type.fields.filter(({ name }, index) => fields[index]?.name !== name).map(({ name }) => name)
+  const uses = ({ type: used }: Pick<ColumnDescriptor, "type">): boolean => referencesUserType(used, keyspace.name, type.name)
+  const nodesOver = (columns: readonly ColumnDescriptor[], { text, sources }: Computation): Selectable[] =>
+    columns.some((column) => sources.includes(column.id) && uses(column)) ? nodesIn(parseExpression(text)) : []
+  for (const { name, view, columns } of keyspace.tables) {
+    if (view === null) continue
+    const base = keyspace.tables.find(({ id }) => id === view.baseTable) as TableDescriptor
+    const keys = view.computed ?? []
+    const ofKeys = keys.flatMap((computed) => nodesOver(base.columns, computed))
+    const ofValues = columns.flatMap(({ computed }) => (computed === undefined ? [] : nodesOver(columns, computed)))
+    // A literal of the type names fields as well; in a selector it is parsed as a map.
+    const losesField = [...ofKeys, ...ofValues].some((node) =>
+      node.kind === "field" ? renamed.includes(node.field) : renamed.length > 0 && (node.kind === "udt" || node.kind === "map"))
+    const showsFields = ofKeys.some((node) => node.kind === "function" && /json|mask_default/.test(node.name.name))
+    if (losesField || showsFields || keys.some(uses)) {
+      throw new InvalidRequestError(`Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${name} computes a column from its fields`)
+    }
+  }
+}
