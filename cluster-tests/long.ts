@@ -38,6 +38,10 @@ const CAMPAIGNS: readonly Campaign[] = [
     environment: (first, count) => ({ FUZZ_SEED: String(first), FUZZ_COUNT: String(count) }),
   },
   {
+    name: "damaged frames before login", file: "cluster-tests/processes/network-surface.test.ts", unit: "frames", perRound: 1_000_000,
+    environment: (first, count) => ({ SEED: String(first), DAMAGED_FRAMES: String(count) }),
+  },
+  {
     name: "statement fuzz", file: "cluster-tests/cql/fuzz.test.ts", unit: "damaged statements, each number through the parser and through a node", perRound: 100_000,
     environment: (first, count) => ({ CQL_FUZZ_SEED: String(first), CQL_FUZZ_PARSES: String(count), CQL_FUZZ_STATEMENTS: String(count) }),
   },

@@ -104,8 +104,8 @@ export interface CasRequest {
   applies(): boolean
   /** Writes at most one mutation, of this partition; returns how many. REQUIRES: the conditions hold. */
   encode(context: EncodeContext): number
-  /** `[applied]`, and what was read when it was not. */
-  result(applied: boolean): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer }
+  /** `[applied]`, and what was read when it was not. `hidesMasked`: masked columns are null. */
+  result(applied: boolean, hidesMasked?: boolean): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer }
 }
 
 export interface ReadPlan {

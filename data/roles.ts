@@ -1,4 +1,5 @@
 // Roles and what they may, as plain data: part of the cluster metadata, JSON, no maps.
+import type { CidrGroup } from "./cidr.ts"
 
 export type Permission = "CREATE" | "ALTER" | "DROP" | "SELECT" | "MODIFY" | "AUTHORIZE" | "DESCRIBE" | "EXECUTE" | "UNMASK" | "SELECT_MASKED"
 
@@ -23,6 +24,8 @@ export interface RoleDescriptor {
   readonly grants: readonly Grant[]
   /** ACCESS TO DATACENTERS; null: all. */
   readonly dataCenters: readonly string[] | null
+  /** ACCESS FROM CIDRS; absent or null: from everywhere. */
+  readonly cidrGroups?: readonly string[] | null
 }
 
 /** ADD IDENTITY: who comes with a certificate of this name is this role. */
@@ -35,6 +38,8 @@ export interface RolesDescriptor {
   /** By name. */
   readonly roles: readonly RoleDescriptor[]
   readonly identities: readonly RoleIdentity[]
+  /** Absent: none. */
+  readonly cidrGroups?: readonly CidrGroup[]
 }
 
 export const NO_ROLES: RolesDescriptor = { roles: [], identities: [] }
@@ -88,6 +93,7 @@ export interface RolesPatch {
   readonly changed: readonly RoleDescriptor[]
   readonly dropped: readonly string[]
   readonly identities: readonly RoleIdentity[]
+  readonly cidrGroups?: readonly CidrGroup[]
 }
 
 export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): RolesPatch {
@@ -95,11 +101,12 @@ export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): Rol
     changed: after.roles.filter((role) => JSON.stringify(findRole(before, role.name)) !== JSON.stringify(role)),
     dropped: before.roles.filter(({ name }) => findRole(after, name) === null).map(({ name }) => name),
     identities: after.identities,
+    ...(after.cidrGroups === undefined ? {} : { cidrGroups: after.cidrGroups }),
   }
 }
 
 /** REQUIRES: `before` is what the patch was made from. */
-export function patchRoles(before: RolesDescriptor, { changed: roles, dropped, identities }: RolesPatch): RolesDescriptor {
-  const kept = { roles: before.roles.filter(({ name }) => !dropped.includes(name)), identities }
+export function patchRoles(before: RolesDescriptor, { changed: roles, dropped, ...whole }: RolesPatch): RolesDescriptor {
+  const kept = { roles: before.roles.filter(({ name }) => !dropped.includes(name)), ...whole }
   return roles.reduce(withRole, kept)
 }

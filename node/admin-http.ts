@@ -1,6 +1,8 @@
 // Admin HTTP: /ready (200 once clients are served), /health (a JSON object), /metrics (for Prometheus), POST /operations/VERB (operations.ts), and on
 // nodes started for testing PUT /faults (faults/node-faults.ts), GET /watch and /replicas (page/node-watch.ts), and a page at / (page/page-http.ts).
 import { timingSafeEqual } from "node:crypto"
+import { isIP } from "node:net"
+import { hostname } from "node:os"
 import { text } from "node:stream/consumers"
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http"
 import type { Log } from "./log.ts"
@@ -53,7 +55,7 @@ export function startAdminHttp(address: string, port: number, state: AdminState,
 function answer(request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
   const url = new URL(request.url ?? "/", "http://localhost")
   // What a page asks of its cluster is judged there, by whose page it is (local-control.ts).
-  const isJudgedElsewhere = state.testing !== null && url.pathname.startsWith("/cluster/")
+  const isJudgedElsewhere = state.testing !== null && state.token === null && url.pathname.startsWith("/cluster/")
   const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : refusalOf(request, state)
   if (refusal !== null) return send(response, 403, { error: refusal })
   switch (url.pathname) {
@@ -75,21 +77,27 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
 function refusalOf({ headers }: IncomingMessage, { token, isOpen }: AdminState): string | null {
   // Browsers say for which page they ask: any but the node's own could be anybody's.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`) return "not for other web pages"
-  if (token === null) return isOpen ? null : "operations from elsewhere need a token: start the node with --admin-token-file"
+  if (token === null && !isOpen) return "operations from elsewhere need a token: start the node with --admin-token-file"
+  if (token === null) return isOwnName(headers.host ?? "localhost") ? null : "without a token the node is asked by its address"
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
 }
 
+/** Whoever owns another name can make it lead to loopback, and a browser then takes this port for a part of their site (DNS rebinding). */
+function isOwnName(host: string): boolean {
+  const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1").toLowerCase()
+  return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase()
+}
+
 function operate(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
   const verb = url.pathname.slice("/operations/".length)
-  const operation = OPERATIONS[verb]
+  const operation = Object.hasOwn(OPERATIONS, verb) ? OPERATIONS[verb] : undefined
   if (operation === undefined) return send(response, 404, { error: `known operations: ${Object.keys(OPERATIONS).join(", ")}` })
   if (request.method !== "POST") return send(response, 405, { error: "POST" })
   // Asked several times a second while a repair goes on.
   if (verb !== "repairprogress") log.info(`Operation: ${verb} ${url.searchParams.toString()}`)
-  new Promise<Answer>((resolve) => resolve(operation(state.operations, url.searchParams))).then(
-    (result) => send(response, 200, result),
+  new Promise<Answer>((resolve) => resolve(operation(state.operations, url.searchParams))).then((result) => send(response, 200, result)).catch(
     (error: unknown) => {
       // What the user can do nothing about belongs in the log as well.
       const isExpected = error instanceof OperationError || error instanceof SnapshotError

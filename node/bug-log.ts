@@ -1,4 +1,5 @@
 // What nobody expected, told and counted: the log gets the stack and what was being done, /health the number.
+import { withoutPasswords } from "../cql/language/redaction.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { Log } from "./log.ts"
 
@@ -31,6 +32,6 @@ export class BugLog {
     }
     if (++this.#inSecond > MOST_PER_SECOND) return
     const text = doing.length > MOST_CHARACTERS ? `${doing.slice(0, MOST_CHARACTERS)}...` : doing
-    this.#log.error(`Unexpected exception during request; ${text}: ${error instanceof Error ? (error.stack ?? String(error)) : String(error)}`)
+    this.#log.error(`Unexpected exception during request; ${withoutPasswords(text)}: ${error instanceof Error ? (error.stack ?? String(error)) : String(error)}`)
   }
 }

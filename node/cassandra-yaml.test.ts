@@ -44,6 +44,24 @@ test("classes are named with and without parameters", () => {
   expect(() => read("authenticator: [1]")).toThrow("authenticator must name a class")
 })
 
+test("what the file asks for in security is turned on", () => {
+  expect(read(`
+client_encryption_options: { enabled: true, keystore: node.pem }
+server_encryption_options: { internode_encryption: none, keystore: conf/.keystore }
+audit_logging_options: { enabled: true, excluded_categories: "QUERY, DML" }
+cidr_authorizer: { class_name: CassandraCIDRAuthorizer, parameters: { cidr_authorizer_mode: ENFORCE } }
+native_transport_max_concurrent_connections: -1
+native_transport_idle_timeout: 1m
+native_transport_max_requests_per_second: 10
+`)).toEqual({
+    words: [
+      "--client-encryption-options", '{"enabled":true,"keystore":"node.pem"}', "--audit-log", "AUTH,DCL,DDL,OTHER",
+      "--cidr-authorizer", "CassandraCIDRAuthorizer", "--cidr-authorizer-mode", "ENFORCE", "--native-transport-idle-timeout", "60000",
+    ],
+    ignored: [],
+  })
+})
+
 test("names of before 4.1 have their unit in them", () => {
   expect(read("read_request_timeout_in_ms: 7000\ncommitlog_segment_size_in_mb: 16\ncompaction_throughput_mb_per_sec: 16")).toEqual({
     words: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"], ignored: [],

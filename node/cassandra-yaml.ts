@@ -4,6 +4,7 @@
 import { existsSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { parse } from "yaml"
+import { chosenCategories } from "../coordinator/statements/audit.ts"
 import { GUARDRAIL_SETTINGS } from "../coordinator/statements/guardrails.ts"
 
 export interface YamlWords {
@@ -13,7 +14,8 @@ export interface YamlWords {
 }
 
 /** What a setting is on the command line; null: its value asks for what is so anyway. Throws an Error that says what is wrong. */
-type Convert = (value: unknown, setting: string) => readonly string[] | null
+type Convert = (value: unknown, setting: string, file?: Section) => readonly string[] | null
+type Section = Readonly<Record<string, unknown>>
 
 const MEBIBYTE = 1024 ** 2
 const SIZE_UNITS: Readonly<Record<string, number>> = { B: 1, KiB: 1024, MiB: MEBIBYTE, GiB: 1024 ** 3 }
@@ -60,6 +62,29 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   materialized_view_extensions_enabled: flag({ no: "--no-materialized-view-extensions" }),
   authenticator: className("--authenticator"),
   authorizer: className("--authorizer"),
+  network_authorizer: className("--network-authorizer"),
+  cidr_authorizer: (value, setting) => {
+    const { cidr_authorizer_mode: mode = "MONITOR", cidr_checks_for_superusers: forAll } = ((value as Section)["parameters"] ?? {}) as Section
+    const superusers = String(forAll) === "true" ? ["--cidr-checks-for-superusers"] : []
+    return [...(className("--cidr-authorizer")(value, setting) ?? []), "--cidr-authorizer-mode", String(mode), ...superusers]
+  },
+  client_encryption_options: (value) => ((value as Section)["enabled"] === false ? null : ["--client-encryption-options", JSON.stringify(value)]),
+  server_encryption_options: (value) => {
+    const { legacy_ssl_storage_port_enabled: _, ...options } = value as Section
+    return options["internode_encryption"] === "none" ? null : ["--server-encryption-options", JSON.stringify(options)]
+  },
+  audit_logging_options: (value) => {
+    const { enabled, included_categories: included, excluded_categories: excluded } = value as Section
+    return enabled === true ? ["--audit-log", chosenCategories(String(included ?? ""), String(excluded ?? "")).join(",")] : null
+  },
+  native_transport_max_concurrent_connections: limit(text("--native-transport-max-concurrent-connections")),
+  native_transport_max_concurrent_connections_per_ip: limit(text("--native-transport-max-concurrent-connections-per-ip")),
+  native_transport_max_request_data_in_flight: mebibytes("--native-transport-max-request-data-in-flight"),
+  native_transport_max_frame_size: mebibytes("--native-transport-max-frame-size"),
+  native_transport_idle_timeout: limit(duration("--native-transport-idle-timeout")),
+  native_transport_rate_limiting_enabled: flag({}),
+  native_transport_max_requests_per_second: (value, _, file) =>
+    file?.["native_transport_rate_limiting_enabled"] === true ? ["--native-transport-max-requests-per-second", String(value)] : null,
   ...Object.fromEntries(GUARDRAIL_SETTINGS.map((name) => [name, (value: unknown) => ["--guardrail", `${name}=${String(value)}`]])),
   read_request_timeout: duration("--read-timeout"),
   range_request_timeout: duration("--range-timeout"),
@@ -93,7 +118,7 @@ export function readCassandraYaml(path: string): YamlWords {
     const [setting, withUnit] = modern(given, value)
     const convert = SETTINGS[setting]
     try {
-      if (convert !== undefined) words.push(...(convert(withUnit, setting) ?? []))
+      if (convert !== undefined) words.push(...(convert(withUnit, setting, settings as Section) ?? []))
       else if (ALWAYS[setting]?.includes(value) !== true) ignored.push(given)
     } catch (error) {
       throw new Error(`${path}: ${(error as Error).message}`)
@@ -144,6 +169,11 @@ function flag({ yes, no }: { readonly yes?: string; readonly no?: string }): Con
     const option = value ? yes : no
     return option === undefined ? null : [option]
   }
+}
+
+/** Zero and less mean that there is none. */
+function limit(convert: Convert): Convert {
+  return (value, setting) => (Number.parseInt(String(value)) <= 0 ? null : convert(value, setting))
 }
 
 function duration(option: string): Convert {

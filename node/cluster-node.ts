@@ -10,9 +10,9 @@ import { TlsFiles } from "../runtime/real/tls-files.ts"
 import { WsNetwork } from "../runtime/real/ws-network.ts"
 import { openStore } from "../storage/open-store.ts"
 import { startAdminHttp } from "./admin-http.ts"
-import { openAuditLog } from "./audit-log.ts"
+import { AuditLog } from "./security/audit-log.ts"
 import type { NodeConfig } from "./config.ts"
-import type { EncryptionSettings } from "./encryption-settings.ts"
+import type { EncryptionSettings } from "./security/encryption-settings.ts"
 import { FaultSwitch } from "./faults/fault-switch.ts"
 import type { Log } from "./log.ts"
 import { findKey, watchNode } from "./page/node-watch.ts"
@@ -83,7 +83,7 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
       modules: { flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify") }, workerCount: 1,
       background: { kinds: ["compact", "verify"], workerCount: config.storage.concurrentCompactors },
     }),
-    ...(security.auditCategories.length === 0 ? {} : { audit: openAuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log).audit }),
+    audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
     passwordJobs: new RealJobs({ modules: { password: moduleUrl("./password-job.ts", import.meta.url) }, workerCount: 1 }),
     openNetwork: async ({ hostId, incarnation }, member) => {
       const network = new WsNetwork({

@@ -1,6 +1,5 @@
 // What a cluster node gets from the world: real in cluster-node.ts, simulated in simulation/simulated-node.ts.
 // Nothing else of node/ that a node is wired from knows the time, a socket, a file or chance by another way.
-import type { Audit } from "../coordinator/statements/audit.ts"
 import type { ByteListener } from "../runtime/byte-listener.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { Disk } from "../runtime/disk.ts"
@@ -13,6 +12,7 @@ import type { StoreParts } from "../storage/open-store.ts"
 import type { Store } from "../storage/store.ts"
 import type { ReplyFaultsParts } from "./faults/reply-faults.ts"
 import type { Identity } from "./identity.ts"
+import type { AuditLog } from "./security/audit-log.ts"
 import type { NodeActivity } from "./system-tables/system-source.ts"
 
 /** The storage engine; without its operations where a simulation puts a store of its own in its place. */
@@ -26,7 +26,7 @@ export interface NodePorts {
   /** For passwords alone: who logs in waits for nobody's flush, and the other way round. */
   readonly passwordJobs: Jobs
   /** Absent: nobody keeps a record of what clients do. */
-  readonly audit?: Audit
+  readonly audit?: AuditLog
   /** Client sockets. */
   readonly listener: ByteListener
   /** Others reach this node from now on. `member`: number 0 and no cluster for a node that has not joined. */

@@ -1,9 +1,10 @@
 // Who may come in and who may do what: options by the names of cassandra.yaml.
 import { type Command, InvalidArgumentError, Option } from "commander"
+import type { NetworkRules } from "../coordinator/statements/access.ts"
 import { AUDIT_CATEGORIES, type AuditCategory } from "../coordinator/statements/audit.ts"
-import { type EncryptionSettings, encryptionSettings, secretOf } from "./encryption-settings.ts"
+import { type EncryptionSettings, encryptionSettings, secretOf } from "./security/encryption-settings.ts"
 
-export interface SecuritySettings {
+export interface SecuritySettings extends NetworkRules {
   /** PasswordAuthenticator. Without it nobody logs in, and everybody may do everything. */
   readonly hasLogins: boolean
   /** CassandraAuthorizer. */
@@ -23,16 +24,25 @@ export interface SecuritySettings {
   /** Connections of clients, in all and from one address; Infinity: as many as come. */
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
+  /** Of all clients together; Infinity: no limit. */
+  readonly maxRequestsPerSecond: number
+  readonly maxBytesInFlight: number
+  readonly maxFrameBytes: number
+  /** Connections without a request for so long are closed; Infinity: never. */
+  readonly idleTimeoutMs: number
   /** What the audit log holds; none: there is no such log. */
   readonly auditCategories: readonly AuditCategory[]
 }
 
 /** The role that a cluster begins with. */
 export const SUPERUSER = "cassandra"
+const MEBIBYTE = 1024 * 1024
 
 export const OPEN: SecuritySettings = {
   hasLogins: false, hasPermissions: false, superuserPassword: null, hashRounds: 10, clientEncryption: null, serverEncryption: null, clusterSecret: null, adminToken: null,
   maxConnections: Infinity, maxConnectionsPerAddress: Infinity, auditCategories: [],
+  maxRequestsPerSecond: Infinity, maxBytesInFlight: 128 * MEBIBYTE, maxFrameBytes: 16 * MEBIBYTE, idleTimeoutMs: Infinity,
+  checksDataCenters: true, cidrMode: "ENFORCE", checksSuperuserCidrs: false,
 }
 
 const PACKAGE = "org.apache.cassandra.auth."
@@ -48,6 +58,14 @@ export interface SecurityWords {
   readonly auditLog?: readonly AuditCategory[]
   readonly nativeTransportMaxConcurrentConnections?: number
   readonly nativeTransportMaxConcurrentConnectionsPerIp?: number
+  readonly nativeTransportMaxRequestsPerSecond?: number
+  readonly nativeTransportMaxRequestDataInFlight?: number
+  readonly nativeTransportMaxFrameSize?: number
+  readonly nativeTransportIdleTimeout?: number
+  readonly networkAuthorizer?: string
+  readonly cidrAuthorizer?: string
+  readonly cidrAuthorizerMode?: "MONITOR" | "ENFORCE"
+  readonly cidrChecksForSuperusers?: boolean
 }
 
 function categories(text: string): readonly AuditCategory[] {
@@ -81,6 +99,16 @@ export function addSecurityOptions(command: Command): void {
     .option("--audit-log <categories>", `keep a record of what clients do: all, or some of ${AUDIT_CATEGORIES.join(",")}`, categories)
     .option("--native-transport-max-concurrent-connections <count>", "more connections of clients are closed at once", count)
     .option("--native-transport-max-concurrent-connections-per-ip <count>", "the same for each address", count)
+    .option("--native-transport-max-requests-per-second <count>", "of all clients together; more are refused as overload", count)
+    .option("--native-transport-max-request-data-in-flight <mebibytes>", "of all clients together (default: 128)", count)
+    .option("--native-transport-max-frame-size <mebibytes>", "of one request (default: 16)", count)
+    .option("--native-transport-idle-timeout <ms>", "connections without a request for so long are closed", count)
+    .option("--network-authorizer <class>", "AllowAllNetworkAuthorizer: ACCESS TO DATACENTERS does not count",
+      oneOf("AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"))
+    .option("--cidr-authorizer <class>", "AllowAllCIDRAuthorizer: ACCESS FROM CIDRS does not count",
+      oneOf("AllowAllCIDRAuthorizer", "CassandraCIDRAuthorizer"))
+    .option("--cidr-authorizer-mode <mode>", "MONITOR: logins from elsewhere are only logged (default: ENFORCE)", oneOf("MONITOR", "ENFORCE"))
+    .option("--cidr-checks-for-superusers", "ACCESS FROM CIDRS counts for superusers, too")
 }
 
 /** Throws an Error for what does not go together. */
@@ -94,9 +122,18 @@ export function securitySettings({ authenticator, authorizer, defaultSuperuser, 
     clientEncryption: encryptionSettings("client", words.clientEncryptionOptions), serverEncryption: encryptionSettings("server", words.serverEncryptionOptions),
     clusterSecret: words.clusterSecretFile === undefined ? null : secretOf(words.clusterSecretFile),
     auditCategories: words.auditLog ?? [],
+    maxRequestsPerSecond: words.nativeTransportMaxRequestsPerSecond ?? Infinity, idleTimeoutMs: words.nativeTransportIdleTimeout ?? Infinity,
+    maxBytesInFlight: bytesOf(words.nativeTransportMaxRequestDataInFlight) ?? OPEN.maxBytesInFlight,
+    maxFrameBytes: bytesOf(words.nativeTransportMaxFrameSize) ?? OPEN.maxFrameBytes,
+    checksDataCenters: words.networkAuthorizer !== "AllowAllNetworkAuthorizer", checksSuperuserCidrs: words.cidrChecksForSuperusers === true,
+    cidrMode: words.cidrAuthorizer === "AllowAllCIDRAuthorizer" ? "OFF" : (words.cidrAuthorizerMode ?? "ENFORCE"),
     maxConnections: words.nativeTransportMaxConcurrentConnections ?? Infinity, maxConnectionsPerAddress: words.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
     adminToken: words.adminTokenFile === undefined ? null : secretOf(words.adminTokenFile),
   }
+}
+
+function bytesOf(mebibytes: number | undefined): number | undefined {
+  return mebibytes === undefined ? undefined : mebibytes * MEBIBYTE
 }
 
 export function securitySettingRows({ hasLogins, hasPermissions }: SecuritySettings): [string, string][] {

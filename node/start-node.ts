@@ -56,7 +56,10 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   // Before the wait: whoever asks meanwhile must not open it as well.
   parts.isBinaryOpen = true
   const { clientEncryption, serverEncryption, clusterSecret } = config.security ?? OPEN
-  if (serverEncryption === null && clusterSecret === null && !isLoopback(config.address)) log.warn(`Whoever reaches /${config.address}:${config.listenPort} may be a node: --cluster-secret-file keeps strangers out`)
+  if (parts.logins !== null && clientEncryption === null && !isLoopback(nativeAddress)) {
+    log.info("Passwords and data of clients travel in the clear: --client-encryption-options turns on TLS")
+  }
+  if (serverEncryption?.clientCertificates !== "required" && clusterSecret === null && !isLoopback(config.address)) log.warn(`Whoever reaches /${config.address}:${config.listenPort} may be a node: --cluster-secret-file keeps strangers out`)
   try {
     await ports.listener.listen(nativeAddress, config.nativePort, protocol.accept)
   } catch (error) {
@@ -224,6 +227,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   await parts.network.stop()
   await parts.store.close()
   await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
+  ports.audit?.close()
   parts.lock.release()
   log.info("DRAINED")
 }

@@ -46,7 +46,8 @@ import { DiskAge } from "./disk-age.ts"
 import { Heartbeats } from "./heartbeats.ts"
 import { type Identity, openIdentity } from "./identity.ts"
 import type { Log } from "./log.ts"
-import { Logins } from "./logins.ts"
+import { Logins } from "./security/logins.ts"
+import { rateLimited } from "./security/rate-limit.ts"
 import { type Membership, readMembership, writeMembership } from "./membership.ts"
 import { type Proposal, logStart } from "./metadata-entry.ts"
 import { MetadataService } from "./metadata-service.ts"
@@ -172,7 +173,7 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null
     cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
     executor.tick(seconds, isKnown)
-    requests.protocol.endSilent()
+    requests.protocol.endSilent(Math.ceil((config.security ?? OPEN).idleTimeoutMs / TICK_MS))
     storage.local.tick(seconds, isKnown)
   })
   parts = { ...base, ...cluster, ...storage, ...requests, ticker, isReady: false, isBinaryOpen: false, isStopped: false, isDrained: false }
@@ -287,23 +288,23 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const dirtyWork = new DirtyWork({ metadata, liveness: heartbeats, clock, views, scrubs: scrubber.dirty, log: (line) => base.log.info(line), reportBug: bugs.report })
   const functions = functionContext(base)
   const { security = OPEN } = config
-  const logins = security.hasLogins ? new Logins({ metadata, clock, jobs: ports.passwordJobs, random: random.child("logins"), log: base.log, settings: security, ...(ports.audit === undefined ? {} : { audit: ports.audit }) }) : null
+  const logins = security.hasLogins ? new Logins({ metadata, clock, jobs: ports.passwordJobs, random: random.child("logins"), log: base.log, settings: security, ...(ports.audit === undefined ? {} : { audit: ports.audit.record }) }) : null
   const executor = new StatementExecutor({
     self, coordinator, metadata, clock, random, reportBug: bugs.report, compile: (text, schema, keyspace, hidesMasked) => compileStatement(text, schema, keyspace, functions, hidesMasked),
     ...(functions.scripts === undefined ? {} : { scripts: functions.scripts }),
-    ...(ports.audit === undefined ? {} : { audit: ports.audit }),
     ...(config.guardrails === undefined ? {} : { guardrails: config.guardrails }),
-    ...(logins === null ? {} : { logins: { hasPermissions: security.hasPermissions, hashPassword: logins.hashPassword, dataCenter: config.dataCenter } }),
+    ...(logins === null ? {} : { logins: { hasPermissions: security.hasPermissions, hashPassword: logins.hashPassword, dataCenter: config.dataCenter, network: security } }),
   })
+  if (security.auditCategories.length > 0) executor.audit = ports.audit?.record ?? null
   if (config.slowQueryMs !== undefined) executor.latencies.slow.thresholdMs = config.slowQueryMs
-  const newest = new NewestSchema(executor, metadata)
+  const newest = rateLimited(new NewestSchema(executor, metadata), security.maxRequestsPerSecond, clock)
   const handler = base.ports.faultyHandler?.({
     handler: newest, clock, compile: (text, keyspace) => compileStatement(text, metadata.current().schema, keyspace, functions), prepared: () => executor.preparedStatements(),
     blockFor: (consistency, keyspace) => blockFor(consistency, metadata.current().replication(keyspace), config.dataCenter),
   }) ?? newest
   const protocol: ProtocolServer = createProtocolServer({
     handler, atTurnEnd: (fn) => clock.atTurnEnd(fn), beforeWrite: () => store.writeOut(), hasUnwritten: () => store.hasUnwritten?.() === true,
-    reportBug: bugs.report, authenticator: logins,
+    reportBug: bugs.report, authenticator: logins, maxFrameSize: security.maxFrameBytes, maxTotalBytes: security.maxBytesInFlight,
     maxConnections: security.maxConnections, maxConnectionsPerAddress: security.maxConnectionsPerAddress, overLimit: (line) => base.log.warn(line),
   })
   return { coordinator, mover, scrubber, dirtyWork, ...repairing, executor, handler, protocol, logins, system, timeouts }

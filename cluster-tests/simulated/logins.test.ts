@@ -104,9 +104,11 @@ test("a table made under the name of one that was dropped is nobody's but its ma
   }
 })
 
-test("who guesses passwords waits longer each time, many at once as well; others beside and elsewhere do not", async () => {
+test("who guesses passwords waits longer each time, many at once as well; other roles beside and the same role elsewhere do not", async () => {
   const cluster = await start(40)
   const { clock } = cluster.simulation
+  await ask(cluster, 1, "CREATE ROLE app WITH PASSWORD = 'own' AND LOGIN = true")
+  expect(await logIn(cluster, 1, "app", "own", "10.0.0.7:1")).toBe("app")
   expect(await logIn(cluster, 1, "cassandra", "first", "10.0.0.7:1")).toBe("cassandra")
   const logins = cluster.node(1).parts.logins!
   const begunMs = clock.monotonicMs()
@@ -114,7 +116,7 @@ test("who guesses passwords waits longer each time, many at once as well; others
   expect(guesses.every(({ status }) => status === "rejected")).toBe(true)
   expect(clock.monotonicMs() - begunMs).toBeGreaterThan(12_000)
   const nowMs = clock.monotonicMs()
-  expect(await logIn(cluster, 1, "cassandra", "first", "10.0.0.7:10")).toBe("cassandra")
+  expect(await logIn(cluster, 1, "app", "own", "10.0.0.7:10")).toBe("app")
   expect(await logIn(cluster, 1, "cassandra", "first", "10.0.0.8:1")).toBe("cassandra")
   expect(clock.monotonicMs() - nowMs).toBeLessThan(100)
   const flood = await cluster.wait(Promise.allSettled(Array.from({ length: 300 }, (_, index) => logins.logIn("cassandra", "flood", `10.0.1.${index}:1`))))

@@ -6,11 +6,22 @@ import type { SchemaPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 import type { Needs } from "../../cql/roles/need.ts"
 import { resourceText, tableResource } from "../../cql/roles/resources.ts"
-import type { Permission } from "../../data/roles.ts"
+import { addressOf, groupsOfAddress } from "../../data/cidr.ts"
+import { type Permission, type RolesDescriptor, rolesOf } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 
+/** From where roles may come. */
+export interface NetworkRules {
+  /** CassandraNetworkAuthorizer: ACCESS TO DATACENTERS counts. */
+  readonly checksDataCenters: boolean
+  /** Of CassandraCIDRAuthorizer. With MONITOR logins from elsewhere are only logged. */
+  readonly cidrMode: "OFF" | "MONITOR" | "ENFORCE"
+  readonly checksSuperuserCidrs: boolean
+}
+
 export interface AccessDeps {
+  readonly network: NetworkRules
   readonly metadata: ClusterMetadata
   /** Of this node. */
   readonly dataCenter: string
@@ -29,13 +40,17 @@ export class Access {
 
   /** The role of a client that has logged in. Throws when it was dropped, or may not be here any more. */
   roleOf(client: ClientState): KnownRole {
-    const { metadata, dataCenter } = this.#deps
+    const { metadata, dataCenter, network } = this.#deps
     const { roles } = metadata.current()
     const known = client.knownRole ?? null
     if (known !== null && known.roles === roles) return known
     if (roles !== this.#roles.descriptor) this.#roles = new KnownRoles(roles)
     const role = client.role === null ? null : this.#roles.get(client.role)
-    if (role === null || !isAllowedIn(role, dataCenter)) throw unauthorized(`You do not have access to this datacenter (${dataCenter})`)
+    if (role === null || !role.own.canLogin || (network.checksDataCenters && role.own.dataCenters?.includes(dataCenter) === false)) {
+      throw unauthorized(`You do not have access to this datacenter (${dataCenter})`)
+    }
+    const outside = network.cidrMode === "ENFORCE" ? cidrRefusal(roles, role.own.name, client.remote, network.checksSuperuserCidrs) : null
+    if (outside !== null) throw outside
     client.knownRole = role
     return role
   }
@@ -80,6 +95,12 @@ function missing(role: KnownRole, permission: Permission, resource: string): Err
   return unauthorized(`User ${role.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`)
 }
 
-export function isAllowedIn({ own: { canLogin, dataCenters } }: KnownRole, dataCenter: string): boolean {
-  return canLogin && (dataCenters === null || dataCenters.includes(dataCenter))
+/** Null: the role may come from `remote` ("address:port"). */
+export function cidrRefusal(roles: RolesDescriptor, name: string, remote: string, checksSuperusers: boolean): Error | null {
+  const all = rolesOf(roles, name)
+  const allowed = all[0]?.cidrGroups ?? null
+  if (allowed === null || (!checksSuperusers && all.some(({ isSuperuser }) => isSuperuser))) return null
+  const address = addressOf(remote)
+  if (groupsOfAddress(roles.cidrGroups ?? [], address).some((group) => allowed.includes(group))) return null
+  return unauthorized(`You do not have access from this IP ${address}`)
 }

@@ -25,3 +25,14 @@ export function categoryOf(plan: Plan): AuditCategory {
       return "OTHER"
   }
 }
+
+/** Of Cassandra's, and with no lines of their own here. */
+const OTHER_CATEGORIES = ["ERROR", "PREPARE"]
+
+/** Both are lists with commas, as in audit_logging_options; nothing included means everything. Throws an Error for an unknown name. */
+export function chosenCategories(included: string, excluded: string): AuditCategory[] {
+  const [wanted = [], unwanted = []] = [included, excluded].map((list) => list.toUpperCase().split(/[\s,]+/).filter((name) => name !== ""))
+  const unknown = [...wanted, ...unwanted].find((name) => ![...AUDIT_CATEGORIES, ...OTHER_CATEGORIES].includes(name))
+  if (unknown !== undefined) throw new Error(`category ${unknown} not found in AuditLogEntryCategory`)
+  return AUDIT_CATEGORIES.filter((name) => (wanted.length === 0 || wanted.includes(name)) && !unwanted.includes(name))
+}

@@ -9,6 +9,7 @@
 // 4. Schema statements, TRUNCATE, conditional updates, writes that read first and traced requests may take promises.
 import type { ScriptHost } from "../../cql/scripts/script-host.ts"
 import { InvalidRequestError, type WriteType } from "../../cql/errors.ts"
+import { withoutPasswords } from "../../cql/language/redaction.ts"
 import type { BatchPlan, CasRequest, DescribePlan, DirectSelect, EncodeContext, Plan, Prepared, PriorRows, ReadPlan, RolePlan, WritePlan } from "../../cql/plan.ts"
 import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
@@ -20,7 +21,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { Access } from "./access.ts"
+import { Access, type AccessDeps } from "./access.ts"
 import { type Audit, categoryOf } from "./audit.ts"
 import { BatchWriter } from "./batch.ts"
 import { batchWarnings } from "./batch-guardrails.ts"
@@ -55,11 +56,9 @@ export interface ExecutorDeps {
   readonly reportBug: ReportBug
   /** Runs user-defined functions; left out: there are none. */
   readonly scripts?: Pick<ScriptHost, "begin">
-  /** Absent: nobody logs in, and everybody may do everything. */
   readonly guardrails?: GuardrailSettings
-  readonly logins?: Pick<RoleExecutionDeps, "hasPermissions" | "hashPassword"> & { readonly dataCenter: string }
-  /** Absent: nobody keeps a record. */
-  readonly audit?: Audit
+  /** Absent: nobody logs in, and everybody may do everything. */
+  readonly logins?: Pick<RoleExecutionDeps, "hashPassword"> & Omit<AccessDeps, "metadata">
   readonly partitioner?: string
   readonly snitch?: string
 }
@@ -93,7 +92,8 @@ export class StatementExecutor implements Executor {
   readonly #batches: BatchWriter
   /** Null: nobody logs in. */
   readonly #access: Access | null
-  readonly #audit: Audit | null
+  /** Null: nobody keeps a record. */
+  audit: Audit | null = null
   readonly #masked = new WeakMap<Prepared, Plan>()
   /** Shorter mutations need no check. */
   readonly #suspectBytes: number
@@ -116,8 +116,7 @@ export class StatementExecutor implements Executor {
     this.latencies = new RequestLatencies(clock)
     this.#context = { writer: this.#writer, timestampHigh: 0, timestampLow: 0, nowSeconds: 0 }
     this.#batches = new BatchWriter(coordinator)
-    this.#audit = deps.audit ?? null
-    this.#access = deps.logins === undefined ? null : new Access({ metadata, dataCenter: deps.logins.dataCenter, hasPermissions: deps.logins.hasPermissions })
+    this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
     this.#suspectBytes = Math.min(SUSPECT_BYTES, coordinator.maxMutationBytes)
     const compile = (text: string): Prepared => this.#compiled(text, null).prepared
     this.#tracing = new Tracing({ self, clock, random: random.child("traces"), coordinator, reportBug, compile, current: () => metadata.current() })
@@ -171,7 +170,7 @@ export class StatementExecutor implements Executor {
     }
     const session = this.#tracing.begin(reply, { name: "Execute CQL3 query", query: text }, options)
     this.#traced(session, () => {
-      session.event(`Parsing ${text}`)
+      session.event(`Parsing ${withoutPasswords(text)}`)
       const statement = this.#compiled(text, keyspace)
       session.event("Preparing statement")
       this.#run(statement, options, reply, null, session)
@@ -242,8 +241,7 @@ export class StatementExecutor implements Executor {
     const { prepared } = query === null ? this.#prepared.find(preparedId ?? "", client, false) : this.#compiled(query, keyspace)
     if (query === null) texts.push(prepared.text)
     const { plan } = prepared
-    if (this.#audit !== null) this.#audit(categoryOf(plan), client, prepared.text)
-    if (this.#access !== null) this.#access.check(client, prepared.needs)
+    this.#admit(prepared, client)
     if (plan.kind !== "write" && plan.kind !== "cas") throw new InvalidRequestError("Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.")
     const markers = prepared.bindVariables.length
     if (query !== null && markers !== values.count) throw new InvalidRequestError(`There were ${markers} markers(?) in CQL but ${values.count} bound variables`)
@@ -277,8 +275,7 @@ export class StatementExecutor implements Executor {
   #run(statement: CachedStatement, options: QueryOptions, reply: Reply, resultMetadataId: string | null, session: TraceSession | null): void {
     const { prepared } = statement
     const { plan } = prepared
-    if (this.#audit !== null) this.#audit(categoryOf(plan), reply.client, prepared.text)
-    if (this.#access !== null) this.#access.check(reply.client, prepared.needs)
+    this.#admit(prepared, reply.client)
     if (prepared.warnings.length > 0) reply.warnings = [...prepared.warnings]
     switch (plan.kind) {
       case "write":
@@ -319,6 +316,15 @@ export class StatementExecutor implements Executor {
     session?.finish()
   }
 
+  /** Records the statement; throws when the client may not run it. */
+  #admit(prepared: Prepared, client: ClientState): void {
+    if (this.audit !== null) this.audit(categoryOf(prepared.plan), { role: client.role, remote: client.remote, keyspace: prepared.keyspace }, prepared.text)
+    if (this.#access === null) return
+    const { plan, needs } = prepared
+    this.#access.check(client, needs)
+    if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
+  }
+
   /** The plan that the client may see the answer of: for some, columns are masked. */
   #shown(prepared: Prepared, plan: ReadPlan, client: ClientState): ReadPlan {
     const { masked } = prepared.needs
@@ -335,9 +341,10 @@ export class StatementExecutor implements Executor {
     validateForCasCommit(consistency)
     const { clock, coordinator } = this.#deps
     const begunMs = clock.monotonicMs()
+    const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     const applied = await coordinator.conditionalUpdate(request, serialConsistency, consistency, this.#nowSeconds({ serialConsistency, consistency, ...options }))
     this.latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
-    const { metadata, count, rows } = request.result(applied)
+    const { metadata, count, rows } = request.result(applied, hidesMasked)
     reply.rows(metadata, false, false, null, count, rows)
   }
 

@@ -10,6 +10,7 @@
 //
 // With a probability, requests whose clients did not ask are traced as well (nodetool settraceprobability).
 import { CONSISTENCY, type Consistency, UnavailableError, consistencyName } from "../../cql/errors.ts"
+import { withoutPasswords } from "../../cql/language/redaction.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
 import type { BoundValues, QueryOptions, Reply } from "../../cql/request.ts"
 import { cqlLiteral } from "../../cql/statements/cql-literal.ts"
@@ -90,7 +91,7 @@ export class Tracing {
     if (reply.traced) reply.tracingId = id
     const parameters = new Map<string, string>([["consistency_level", consistencyName(options.consistency)]])
     if (options.pageSize > 0) parameters.set("page_size", String(options.pageSize))
-    if (query !== null) parameters.set("query", query)
+    if (query !== null) parameters.set("query", withoutPasswords(query))
     parameters.set("serial_consistency_level", consistencyName(options.serialConsistency))
     if (prepared !== undefined) addValues(parameters, prepared, options.values)
     const description = { id, client: reply.client.remote, request: name, parameters, startedAtMicros: clock.nowMicros() }

@@ -11,6 +11,9 @@ export interface Authenticator {
   logIn(name: string, password: string, remote: string): Promise<string>
 }
 
+/** Characters of name and password together. */
+export const MAX_CREDENTIALS = 4096
+
 export interface Credentials {
   readonly name: string
   readonly password: string

@@ -27,7 +27,7 @@ import type { ByteWriter } from "../../data/bytes.ts"
 import { type ErrorCode, InvalidRequestError, OverloadedError, ProtocolError, type RequestError } from "../errors.ts"
 import type { RequestHandler } from "../request.ts"
 import { UnexpectedError, clientErrorOf } from "../unexpected.ts"
-import { type Authenticator, decodeCredentials } from "./authenticator.ts"
+import { type Authenticator, MAX_CREDENTIALS, decodeCredentials, refused } from "./authenticator.ts"
 import type { ClientSession } from "./client-session.ts"
 import { type FrameCompression, compressFrame, decompressBody } from "./compression.ts"
 import { encodeError } from "./error.ts"
@@ -50,6 +50,8 @@ import { hasSegments, hasWarnings } from "./version.ts"
 
 /** What a request takes beside its frame. */
 const REQUEST_BYTES = 1024
+/** Of a request of a client that has yet to log in, as native_transport_max_auth_message_size. */
+const MAX_STRANGER_BYTES = 128 * 1024
 
 /** What the connections of one server share. */
 export interface ConnectionContext {
@@ -95,8 +97,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
   stopped = false
-  /** See ProtocolServer.endSilent. */
+  /** See ProtocolServer.endSilent: its calls without a request, and the session's requests at the last one. */
   silentCalls = 0
+  requestsSeen = -1
   readonly #context: ConnectionContext
   readonly #connection: ByteConnection
   readonly #input: FrameInput
@@ -134,6 +137,10 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   }
   get inFlight(): number {
     return this.#inFlight
+  }
+  /** It has to log in, and has not. */
+  get isStranger(): boolean {
+    return !this.session.ready && this.#context.authenticator !== null
   }
   get reportBug(): ReportBug {
     return this.#context.reportBug
@@ -177,7 +184,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     const context = this.#context
     this.#gatheredBytes = gatheredBytes
     context.gatheredBytes += more
-    if (more > 0 && context.gatheredBytes > context.maxGatheredBytes) this.destroy()
+    const isTooMuch = context.gatheredBytes > context.maxGatheredBytes || (this.isStranger && gatheredBytes > MAX_STRANGER_BYTES)
+    if (more > 0 && isTooMuch) this.destroy()
   }
 
   /** The end of a turn in which answers came that no read was waiting for. */
@@ -248,7 +256,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     const { body } = this.#context.decoder
     if ((flags & FRAME_FLAG.compressed) !== 0 && !hasSegments(this.version)) {
       if (this.#frameCompression === null) throw new ProtocolError("Received a compressed frame, but no compression was negotiated")
-      const plain = decompressBody(body.buffer, body.at, body.end, this.#context.maxFrameSize, this.#frameCompression)
+      const maxSize = this.isStranger ? MAX_STRANGER_BYTES : this.#context.maxFrameSize
+      const plain = decompressBody(body.buffer, body.at, body.end, maxSize, this.#frameCompression)
       body.reset(plain, 0, plain.length)
     }
     if ((flags & FRAME_FLAG.customPayload) !== 0) {
@@ -352,6 +361,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     if (opcode !== OPCODE.authResponse || this.#isLoggingIn || authenticator === null) throw new ProtocolError(`Unexpected message ${opcodeName(opcode)}, expecting SASL_RESPONSE`)
     if (flags !== 0) this.#openBody(flags)
     const { name, password } = decodeCredentials(body.bytes())
+    // They are kept while the attempt waits for its turn.
+    if (name.length + password.length > MAX_CREDENTIALS) throw refused("Provided username and/or password are too long")
     this.#isLoggingIn = true
     authenticator.logIn(name, password, this.#connection.remote).then((role) => this.#loggedIn(stream, role), (error: unknown) => {
       this.#isLoggingIn = false

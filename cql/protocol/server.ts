@@ -1,4 +1,5 @@
 // The native protocol's server side: all client connections of one cluster node.
+import { addressOf } from "../../data/cidr.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import type { ErrorCode } from "../errors.ts"
@@ -59,8 +60,8 @@ export interface ProtocolServer {
   readonly errors: ReadonlyMap<ErrorCode, number>
   /** Tells the clients that registered for such events. */
   broadcast(event: ServerEvent): void
-  /** Closes connections that have not logged in since so many calls of this; called now and then. */
-  endSilent(): void
+  /** Called at a steady rate. Closes connections that have not logged in after some calls, and those that were idle for `idleCalls`. */
+  endSilent(idleCalls?: number): void
   /** Refuses new connections. */
   stopAccepting(): void
   /** Refuses new connections, takes no more requests, answers those in flight, ends the connections; resolves when all answers are on their way. */
@@ -77,10 +78,6 @@ const DEFAULT_MAX_GATHERED_BYTES = 512 * 1024 * 1024
 const DEFAULT_MAX_UNSENT_BYTES = 64 * 1024 * 1024
 
 const MAX_SILENT_CALLS = 6
-
-function addressOf(remote: string): string {
-  return remote.slice(0, remote.lastIndexOf(":"))
-}
 
 export function createProtocolServer(options: ProtocolServerOptions): ProtocolServer {
   return new Server(options)
@@ -149,10 +146,12 @@ class Server implements ProtocolServer {
     return !isOver
   }
 
-  endSilent(): void {
-    if (this.#context.authenticator === null) return
+  endSilent(idleCalls = Infinity): void {
     for (const connection of this.#connections) {
-      if (!connection.session.ready && ++connection.silentCalls > MAX_SILENT_CALLS) connection.destroy()
+      const requests = connection.session.ready ? connection.session.requestCount : -1
+      if (requests !== connection.requestsSeen || connection.inFlight > 0) connection.silentCalls = 0
+      connection.requestsSeen = requests
+      if (++connection.silentCalls > (connection.isStranger ? MAX_SILENT_CALLS : idleCalls)) connection.destroy()
     }
   }
 

@@ -13,7 +13,7 @@ export interface Needs {
   readonly tables: readonly TableNeed[]
   /** To EXECUTE: names of resources. */
   readonly functions: readonly string[]
-  /** Of a SELECT from a table with masked columns: those that its WHERE looks at. Null: nothing is masked. */
+  /** Of a SELECT or conditional update of a table with masked columns: those that its WHERE or IF looks at. Null: nothing is masked. */
   readonly masked: readonly string[] | null
   /** Who was last found to have all of it. Changed roles are other objects: so this never has to be taken back. */
   metBy: KnownRole | null

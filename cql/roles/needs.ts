@@ -19,11 +19,20 @@ export function needsOf(statement: Statement, plan: Plan, schema: Schema, userFu
 }
 
 function maskedColumns(statement: Statement, plan: Plan): readonly string[] | null {
-  if (statement.kind !== "select" || plan.kind !== "read") return null
+  if (plan.kind !== "read" && plan.kind !== "cas") return null
   const masked = plan.table.columns.filter(({ mask }) => mask !== undefined).map(({ name }) => name)
   if (masked.length === 0) return null
-  const asked = new Set(statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [])))
+  const asked = new Set(testedColumns(statement))
   return masked.filter((name) => asked.has(name))
+}
+
+/** Those about whose values the answer tells something, even when it does not show them. */
+function testedColumns(statement: Statement): readonly string[] {
+  if (statement.kind === "batch") return statement.statements.flatMap(testedColumns)
+  if (statement.kind === "update" || statement.kind === "delete") return statement.conditions.map(({ column }) => column)
+  if (statement.kind !== "select") return []
+  const restricted = statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : "columns" in relation ? relation.columns : []))
+  return [...restricted, ...statement.orderBy.filter(({ ann }) => ann !== null).map(({ column }) => column)]
 }
 
 function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {

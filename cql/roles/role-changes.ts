@@ -1,7 +1,7 @@
 // CREATE, ALTER, DROP, GRANT and REVOKE of roles, permissions and identities: what they make of the roles. Pure: worked out again when
 // somebody else was faster. As in Cassandra a statement is refused first for what its user may not, then for what is wrong with it.
 import {
-  type Permission, type RoleDescriptor, type RolesDescriptor, findRole, withGrant, withRole, withoutGrant, withoutResources,
+  type Permission, type RoleDescriptor, type RolesDescriptor, findRole, rolesOf, withGrant, withRole, withoutGrant, withoutResources,
 } from "../../data/roles.ts"
 import type { Schema } from "../../data/schema.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
@@ -37,6 +37,8 @@ export interface RoleContext {
 }
 
 const MANAGER = "org.apache.cassandra.auth.CassandraRoleManager"
+/** Of bcrypt. All logins of a node share one thread, which a hash of cost 30 would keep for a day. */
+const MAX_ORDINARY_COST = 12
 /** What a role may alter of itself. */
 const OWN_OPTIONS: ReadonlySet<string> = new Set(["password", "hashedPassword"])
 const OPTION_NAMES: Readonly<Record<string, string>> = { login: "LOGIN", options: "OPTIONS", superuser: "SUPERUSER" }
@@ -75,6 +77,7 @@ function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, c
   const role: RoleDescriptor = {
     name, canLogin: options.login === true, isSuperuser: options.superuser === true, saltedHash: options.hashedPassword ?? saltedHash, memberOf: [], grants: [],
     dataCenters: options.dataCenters === "all" ? null : options.dataCenters,
+    ...cidrGroupsOf(options),
   }
   const next = withRole(roles, role)
   if (!context.hasPermissions) return next
@@ -99,7 +102,12 @@ function alterRole({ role: name, ifExists, options }: AlterRoleStatement, contex
     isSuperuser: options.superuser ?? role.isSuperuser,
     saltedHash: options.hashedPassword ?? saltedHash ?? role.saltedHash,
     dataCenters: options.dataCenters === null ? role.dataCenters : options.dataCenters === "all" ? null : options.dataCenters,
+    ...cidrGroupsOf(options),
   })
+}
+
+function cidrGroupsOf({ cidrGroups }: RoleOptions): Pick<RoleDescriptor, "cidrGroups"> {
+  return cidrGroups === null ? {} : { cidrGroups: cidrGroups === "all" ? null : cidrGroups }
 }
 
 function checkMayAlter(name: string, options: RoleOptions, context: RoleContext): void {
@@ -120,10 +128,16 @@ function checkMayAlter(name: string, options: RoleOptions, context: RoleContext)
 function checkOptions({ hashedPassword, options, dataCenters, cidrGroups }: RoleOptions, context: RoleContext): void {
   if (options !== null) throw new InvalidRequestError(`${MANAGER} doesn't support OPTIONS`)
   if (hashedPassword !== null && !isHash(hashedPassword)) throw new InvalidRequestError("Invalid hashed password value. Please use jBcrypt.")
+  if (hashedPassword !== null && Number(hashedPassword.split("$")[2]) > MAX_ORDINARY_COST && !context.user.isSuper) {
+    throw unauthorized(`Only superusers are allowed to set a hashed password with a cost above ${MAX_ORDINARY_COST}`)
+  }
   if (Array.isArray(dataCenters) && !dataCenters.every((name) => context.dataCenters.has(name))) {
     throw new InvalidRequestError(`Invalid value(s) for DATACENTERS '[${dataCenters.join(", ")}]',All values must be valid datacenters`)
   }
-  if (cidrGroups !== null && cidrGroups !== "all") throw new InvalidRequestError(`Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: []`)
+  const available = (context.roles.cidrGroups ?? []).map(({ name }) => name)
+  if (Array.isArray(cidrGroups) && !cidrGroups.every((name) => available.includes(name))) {
+    throw new InvalidRequestError(`Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: [${available.join(", ")}]`)
+  }
 }
 
 /** As jBCrypt takes them: revision 2 or 2a, 2^4 to 2^30 rounds. */
@@ -144,7 +158,7 @@ function dropRole({ role: name, ifExists }: DropRoleStatement, context: RoleCont
   if (user.own.name === name) throw new InvalidRequestError("Cannot DROP primary role for current login")
   const others = roles.roles.filter((other) => other !== role).map((other) => ({ ...other, memberOf: other.memberOf.filter((granted) => granted !== name) }))
   const identities = roles.identities.filter((identity) => identity.role !== name)
-  return withoutResources({ roles: others, identities }, (resource) => resource === roleResource(name))
+  return withoutResources({ ...roles, roles: others, identities }, (resource) => resource === roleResource(name))
 }
 
 function changeMembership({ kind, role: name, grantee: granteeName }: GrantRoleStatement | RevokeRoleStatement, context: RoleContext): RolesDescriptor {
@@ -169,7 +183,7 @@ function existingRole(roles: RolesDescriptor, name: string): RoleDescriptor {
 
 /** There are no circles: this is what refuses them. */
 function isMember(roles: RolesDescriptor, role: RoleDescriptor, of: string): boolean {
-  return role.name === of || role.memberOf.some((granted) => isMember(roles, existingRole(roles, granted), of))
+  return rolesOf(roles, role.name).some(({ name }) => name === of)
 }
 
 function changePermissions({ kind, permissions, resource: named, grantee }: GrantPermissionsStatement, context: RoleContext): RolesDescriptor {

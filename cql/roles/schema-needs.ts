@@ -76,7 +76,6 @@ function keyspaceOf(statement: Exclude<SchemaStatement, { kind: "createKeyspace"
     case "dropIndex":
       return statement.index.keyspace
     case "createView":
-      return statement.baseTable.keyspace
     case "alterView":
     case "dropView":
       return statement.view.keyspace

@@ -108,7 +108,7 @@ export class BoundCas implements CasRequest {
     return 1
   }
 
-  result(applied: boolean): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
+  result(applied: boolean, hidesMasked = false): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
     const { keyspace, name } = this.table
     const flag: ColumnSpecification = { keyspace, table: name, name: "[applied]", type: nativeType("boolean") }
     const out = new ByteWriter(256)
@@ -121,7 +121,7 @@ export class BoundCas implements CasRequest {
     const key = partitionKeyValues(this.table, this.key)
     for (const row of shown) {
       writeValue(out, Buffer.from([0]))
-      for (const column of columns) writeValue(out, this.#valueOf(column, key, row))
+      for (const column of columns) writeValue(out, hidesMasked && column.mask !== undefined ? null : this.#valueOf(column, key, row))
     }
     return { metadata: resultMetadata([flag, ...columns.map((column) => columnReceiver(this.table, column))]), count: shown.length, rows: out.view() }
   }

@@ -161,7 +161,8 @@ export class IncomingLink {
   }
 
   #checkSilence(): void {
-    if (!this.#hasSpoken) {
+    // Pings do not keep a stranger's connection.
+    if (!this.#hasSpoken || this.#peer === null) {
       this.#socket.terminate()
       return
     }

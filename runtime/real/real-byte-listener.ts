@@ -42,7 +42,8 @@ export class RealByteListener implements ByteListener {
     return new Promise((resolve, reject) => {
       server.once("error", reject)
       server.listen(port, address, 1024, () => {
-        server.off("error", reject)
+        // A connection that cannot be accepted, for lack of descriptors say, must not end the process.
+        server.off("error", reject).on("error", () => {})
         const bound = server.address()
         resolve({ port: typeof bound === "object" && bound !== null ? bound.port : port })
       })

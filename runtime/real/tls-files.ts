@@ -1,6 +1,6 @@
 // Certificates and keys as files: PEM, or PKCS #12 as Java's key tools write it. They are read again when they have changed, so that new
 // certificates need no restart; connections that are open keep theirs. Files that do not fit together change nothing, and are told once.
-import { readFileSync, statSync } from "node:fs"
+import { existsSync, readFileSync, statSync } from "node:fs"
 import { type SecureContextOptions, createSecureContext } from "node:tls"
 
 export interface TlsFilesOptions {
@@ -60,7 +60,7 @@ export class TlsFiles {
 
   #newStamp(): string {
     return [this.#options.keystore, this.#options.truststore].map((path) => {
-      const found = path === undefined ? undefined : statSync(path, { throwIfNoEntry: false })
+      const found = path === undefined || !existsSync(path) ? undefined : statSync(path, { throwIfNoEntry: false })
       return found === undefined ? "" : `${found.mtimeMs} ${found.size} ${found.ino}`
     }).join()
   }

@@ -29,6 +29,8 @@ import { dial } from "./ws-dial.ts"
 
 /** Connections of nodes without a number that are served at once. */
 const MAX_ANONYMOUS = 64
+/** What may come on a connection before its handshake is accepted, HTTP headers included. */
+const MAX_STRANGER_BYTES = 64 * 1024
 /** Refusals that are remembered, so that each is logged once: who is refused dials again and again. */
 const MAX_KNOWN_REFUSALS = 1000
 /** Not worth a line here: the leader dials a node that it takes in before that one has its answer. */
@@ -118,7 +120,14 @@ export class WsNetwork implements NodeNetwork {
     })
     sockets.on("connection", (socket, request) => {
       const isRight = (message: string): boolean => isProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
-      this.#accept(socket, `${request.socket.remoteAddress}:${request.socket.remotePort}`, secret === null ? null : isRight)
+      const raw = request.socket
+      const link = this.#accept(socket, `${raw.remoteAddress}:${raw.remotePort}`, secret === null ? null : isRight)
+      // `ws` gathers a message of any allowed size before anybody sees it.
+      const bound = (): void => {
+        if (link.peer !== null) raw.off("data", bound)
+        else if (raw.bytesRead > MAX_STRANGER_BYTES) link.destroy()
+      }
+      raw.on("data", bound)
     })
     return new Promise((resolve, reject) => {
       sockets.on("error", (error) => {
@@ -270,7 +279,7 @@ export class WsNetwork implements NodeNetwork {
     return figures
   }
 
-  #accept(socket: WebSocket, remote: string, isProof: ((message: string) => boolean) | null): void {
+  #accept(socket: WebSocket, remote: string, isProof: ((message: string) => boolean) | null): IncomingLink {
     const link = new IncomingLink(socket, remote, {
       isProof,
       clock: this.#options.clock, faults: this.#faults, own: this.#own, log: this.#log, refused: (reason) => this.#logRefusal(remote, reason),
@@ -281,6 +290,7 @@ export class WsNetwork implements NodeNetwork {
     })
     this.#incoming.add(link)
     if (this.#isStopped) link.destroy()
+    return link
   }
 
   #admit(peer: Handshake, candidate: IncomingLink): string | null {
@@ -315,7 +325,7 @@ export class WsNetwork implements NodeNetwork {
     if (reason === NOT_JOINED || this.#refusals.has(refusal)) return
     if (this.#refusals.size >= MAX_KNOWN_REFUSALS) this.#refusals.clear()
     this.#refusals.add(refusal)
-    this.#log(`connection from ${remote} refused: ${reason}`)
+    this.#log(`connection from ${remote} refused: ${reason.replaceAll(/\p{Cc}/gu, " ")}`)
   }
 
   #admitAnonymous(): string | null {

@@ -5,7 +5,7 @@
 // Keystores are PEM files with key and certificates, as for Cassandra's PEMBasedSslContextFactory, or PKCS #12; truststores are PEM.
 import { readFileSync } from "node:fs"
 import { createRequire } from "node:module"
-import type { TlsFilesOptions } from "../runtime/real/tls-files.ts"
+import type { TlsFilesOptions } from "../../runtime/real/tls-files.ts"
 
 export interface EncryptionSettings {
   readonly files: TlsFilesOptions
@@ -16,7 +16,11 @@ export interface EncryptionSettings {
   readonly verifiesEndpoint: boolean
 }
 
-const COMMON = ["enabled", "keystore", "keystore_password", "truststore", "require_client_auth", "protocol", "cipher_suites"]
+/** The last three say nothing here: the files tell their own type, and a PEM truststore has no password. */
+const COMMON = [
+  "enabled", "keystore", "keystore_password", "truststore", "require_client_auth", "protocol", "cipher_suites",
+  "store_type", "ssl_context_factory", "truststore_password",
+]
 const KNOWN = { client: [...COMMON, "optional"], server: [...COMMON, "internode_encryption", "require_endpoint_verification"] }
 
 /** Null: not enabled. Throws an Error that says which setting is wrong. */

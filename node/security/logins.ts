@@ -4,19 +4,20 @@
 // 2. A role that is not there takes as long: nobody learns by the clock which names exist.
 // 3. What was right is remembered as a digest under a key of this process: applications come back with hundreds of connections at once.
 //    It counts as long as the role has the same hash.
-// 4. Who was wrong waits before the next try, longer each time, and tries from one address come one after the other. What is remembered
-//    needs no try: an application beside somebody who guesses goes on.
-import { OverloadedError } from "../cql/errors.ts"
-import { type Authenticator, refused } from "../cql/protocol/authenticator.ts"
-import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../coordinator/cluster/cluster-metadata.ts"
-import { findRole, rolesPatch, withRole } from "../data/roles.ts"
-import type { Audit } from "../coordinator/statements/audit.ts"
-import type { Clock } from "../runtime/clock.ts"
-import type { Jobs } from "../runtime/jobs.ts"
-import { Buffer, assert, digest } from "../runtime/pure.ts"
-import type { Random } from "../runtime/random.ts"
-import type { Log } from "./log.ts"
-import { SUPERUSER, type SecuritySettings } from "./security-settings.ts"
+// 4. Everything else waits for its turn (login-throttle.ts).
+import { type Authenticator, refused } from "../../cql/protocol/authenticator.ts"
+import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
+import { addressOf } from "../../data/cidr.ts"
+import { findRole, rolesPatch, withRole } from "../../data/roles.ts"
+import { cidrRefusal } from "../../coordinator/statements/access.ts"
+import type { Audit } from "../../coordinator/statements/audit.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { Jobs } from "../../runtime/jobs.ts"
+import { Buffer, assert, digest } from "../../runtime/pure.ts"
+import type { Random } from "../../runtime/random.ts"
+import type { Log } from "../log.ts"
+import { SUPERUSER, type SecuritySettings } from "../security-settings.ts"
+import { LoginThrottle } from "./login-throttle.ts"
 
 export interface LoginsDeps {
   readonly metadata: ClusterMetadata
@@ -30,27 +31,12 @@ export interface LoginsDeps {
 
 const MAX_REMEMBERED = 1000
 const SALT_BYTES = 16
-/** After the first wrong password from an address; doubled with each one more. */
-const FIRST_PAUSE_MS = 100
-const LONGEST_PAUSE_MS = 10_000
-/** Addresses whose failures are counted; the oldest is forgotten. */
-const MAX_ADDRESSES = 10_000
-const FORGOTTEN_AFTER_MS = 600_000
-/** Passwords that wait to be checked: more would have to wait longer than clients do. */
-const MAX_WAITING = 200
+/** Of a name that a stranger gave, in the log. */
+const MAX_LOGGED_NAME = 100
 const KEY_BYTES = 32
 const RETRY_MS = 100
 const BCRYPT_LETTERS = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 const BASE64_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-
-/** What one address has tried. */
-interface Tries {
-  /** Since the last right password. */
-  failures: number
-  lastMs: number
-  /** The last try that was begun. */
-  last: Promise<unknown>
-}
 
 export class Logins implements Authenticator {
   readonly className = "org.apache.cassandra.auth.PasswordAuthenticator"
@@ -58,65 +44,40 @@ export class Logins implements Authenticator {
   readonly #key: Buffer
   /** Digests by the hash that they fit. */
   readonly #remembered = new Map<string, Buffer>()
-  readonly #tries = new Map<string, Tries>()
-  #waiting = 0
+  readonly #throttle: LoginThrottle
 
   constructor(deps: LoginsDeps) {
     this.#deps = deps
+    this.#throttle = new LoginThrottle(deps.clock)
     this.#key = deps.random.bytes(KEY_BYTES)
   }
 
   async logIn(name: string, password: string, remote: string): Promise<string> {
     const { metadata, log, audit } = this.#deps
     const saltedHash = findRole(metadata.current().roles, name)?.saltedHash ?? null
-    const isRight = this.#isRemembered(password, saltedHash) || (await this.#try(password, saltedHash, remote))
+    const isRight = await this.#isRight(name, password, saltedHash, addressOf(remote))
     // It may have been changed or dropped meanwhile.
     const role = findRole(metadata.current().roles, name)
     if (role === null || !isRight || role.saltedHash !== saltedHash) {
       audit?.("AUTH", { role: name, remote, keyspace: null }, "LOGIN FAILURE")
-      log.info(`Login of ${JSON.stringify(name)} from ${remote} refused`)
+      log.info(`Login of ${JSON.stringify(name.slice(0, MAX_LOGGED_NAME))} from ${remote} refused`)
       throw refused(`Provided username ${name} and/or password are incorrect`)
     }
-    audit?.("AUTH", { role: name, remote, keyspace: null }, role.canLogin ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE")
+    const { cidrMode, checksSuperuserCidrs } = this.#deps.settings
+    const outside = cidrMode === "OFF" ? null : cidrRefusal(metadata.current().roles, name, remote, checksSuperuserCidrs)
+    const isKeptOut = outside !== null && cidrMode === "ENFORCE"
+    audit?.("AUTH", { role: name, remote, keyspace: null }, role.canLogin && !isKeptOut ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE")
     if (!role.canLogin) throw refused(`${name} is not permitted to log in`)
+    if (isKeptOut) throw outside
+    if (outside !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
     return name
   }
 
-  async #try(password: string, saltedHash: string | null, remote: string): Promise<boolean> {
-    if (this.#waiting >= MAX_WAITING) throw new OverloadedError("Too many clients log in at once")
-    this.#waiting++
-    try {
-      const tries = this.#triesOf(remote.slice(0, remote.lastIndexOf(":")))
-      const attempt = tries.last.then(() => this.#pause(tries)).then(() => this.#isRemembered(password, saltedHash) || this.#fits(password, saltedHash))
-      tries.last = attempt.catch(() => undefined)
-      const isRight = await attempt
-      tries.failures = isRight ? 0 : tries.failures + 1
-      tries.lastMs = this.#deps.clock.monotonicMs()
-      return isRight
-    } finally {
-      this.#waiting--
-    }
-  }
-
-  #pause({ failures, lastMs }: Tries): Promise<void> | undefined {
-    if (failures === 0) return undefined
-    const { clock } = this.#deps
-    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS)
-    return clock.sleep(Math.max(0, lastMs + pauseMs - clock.monotonicMs()))
-  }
-
-  /** Addresses are forgotten in the order in which they were last heard of. */
-  #triesOf(address: string): Tries {
-    const nowMs = this.#deps.clock.monotonicMs()
-    const known = this.#tries.get(address) ?? { failures: 0, lastMs: nowMs, last: Promise.resolve() }
-    if (nowMs - known.lastMs > FORGOTTEN_AFTER_MS) known.failures = 0
-    this.#tries.delete(address)
-    for (const oldest of this.#tries.keys()) {
-      if (this.#tries.size < MAX_ADDRESSES) break
-      this.#tries.delete(oldest)
-    }
-    this.#tries.set(address, known)
-    return known
+  async #isRight(name: string, password: string, saltedHash: string | null, address: string): Promise<boolean> {
+    if (!this.#throttle.isSuspect(address, name) && this.#isRemembered(password, saltedHash)) return true
+    const check = async (): Promise<boolean> => this.#isRemembered(password, saltedHash) || this.#fits(password, saltedHash)
+    // Names that are made up count as one.
+    return this.#throttle.attempt(address, saltedHash === null ? "" : name, check)
   }
 
   /** As jBCrypt writes hashes, so that Cassandra takes them. */

@@ -1,0 +1,35 @@
+// One simulated node on which clients log in, with a keyspace `ks` and a role `u` that is no superuser.
+import type { NodeConfig } from "../../node/config.ts"
+import { run as password } from "../../node/password-job.ts"
+import { OPEN, type SecuritySettings } from "../../node/security-settings.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientOptions, ClientResult, SimulatedClient } from "../../simulation/simulated-client.ts"
+
+export interface SecuredNode {
+  readonly cluster: SimulatedCluster
+  client(role: string, remote?: string): SimulatedClient
+  ask(role: string, statement: string, options?: ClientOptions): Promise<ClientResult>
+  /** As the superuser. */
+  prepareWith(...statements: string[]): Promise<void>
+}
+
+export async function securedNode(settings: Partial<SecuritySettings> = {}, config: Partial<NodeConfig> = {}): Promise<SecuredNode> {
+  const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "first", hashRounds: 4, ...settings }
+  const cluster = await SimulatedCluster.start({
+    seed: 1, nodes: 1, simulation: { bodies: { password } }, configure: () => ({ ...config, security }),
+  })
+  const client: SecuredNode["client"] = (role, remote = "10.0.0.99:40000") => {
+    const made = cluster.client(1)
+    Object.assign(made.state, { role, remote })
+    return made
+  }
+  const ask: SecuredNode["ask"] = (role, statement, options) => cluster.wait(client(role).query(statement, options))
+  const prepareWith = async (...statements: string[]): Promise<void> => {
+    for (const statement of statements) await ask("cassandra", statement)
+  }
+  await prepareWith(
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE ROLE u WITH LOGIN = true AND PASSWORD = 'own'",
+  )
+  return { cluster, client, ask, prepareWith }
+}
