@@ -9,6 +9,7 @@ import type { KeyForm } from "./types/key-form.ts"
 
 /** Names a table in every byte format: given by the cluster metadata, unsigned 32 bits, never reused. 1-999 are the system's. */
 export type TableId = number
+export const FIRST_USER_TABLE: TableId = 1000
 /** The position of a change in the cluster metadata log, from 1. */
 export type Epoch = number
 /** A column's number within its table: unsigned 16 bits, never reused but by a column that is dropped and added again (dropped-cells.ts). */

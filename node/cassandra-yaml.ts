@@ -5,7 +5,8 @@ import { existsSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { parse } from "yaml"
 import { chosenCategories } from "../coordinator/statements/audit.ts"
-import { GUARDRAIL_SETTINGS } from "../coordinator/statements/guardrails.ts"
+import { GUARDRAIL_SETTINGS } from "../coordinator/guardrails/guardrail-settings.ts"
+import { SIZE_UNITS, TIME_UNITS, inUnit } from "../data/units.ts"
 
 export interface YamlWords {
   readonly words: readonly string[]
@@ -18,8 +19,6 @@ type Convert = (value: unknown, setting: string, file?: Section) => readonly str
 type Section = Readonly<Record<string, unknown>>
 
 const MEBIBYTE = 1024 ** 2
-const SIZE_UNITS: Readonly<Record<string, number>> = { B: 1, KiB: 1024, MiB: MEBIBYTE, GiB: 1024 ** 3 }
-const TIME_UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 const SETTINGS: Readonly<Record<string, Convert>> = {
   cluster_name: text("--cluster-name"),
@@ -182,11 +181,4 @@ function duration(option: string): Convert {
 
 function mebibytes(option: string): Convert {
   return (value, setting) => [option, String(inUnit(value, setting, SIZE_UNITS, "32MiB") / MEBIBYTE)]
-}
-
-function inUnit(value: unknown, setting: string, units: Readonly<Record<string, number>>, example: string): number {
-  const [, digits = "", unit = ""] = /^(\d+)\s*([A-Za-z]+)$/.exec(String(value)) ?? []
-  const factor = units[unit]
-  if (factor === undefined) throw new Error(`${setting}: ${String(value)} is no number with a unit, as in ${example}`)
-  return Number(digits) * factor
 }

@@ -2,7 +2,7 @@
 
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
-import type { GuardrailSettings } from "../coordinator/statements/guardrails.ts"
+import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS, type ScriptLimits } from "../cql/scripts/script-host.ts"
 import { availableMemory } from "./memory.ts"
 import { ownVersion } from "./own-version.ts"

@@ -3,7 +3,7 @@ import { isIPv4 } from "node:net"
 import { Command, InvalidArgumentError, Option } from "commander"
 import { DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
-import { GUARDRAIL_SETTINGS, type GuardrailSettings } from "../coordinator/statements/guardrails.ts"
+import { type GuardrailSettings, parseGuardrail } from "../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { DEFAULTS, type NodeConfig } from "./config.ts"
 import { ownVersion } from "./own-version.ts"
@@ -119,7 +119,7 @@ function addNode(program: Command): void {
     .option("--no-materialized-view-extensions", "refuse views that Cassandra refuses, in its words")
     .option("--no-auto-snapshot", "truncate and drop tables without a snapshot of them")
     .option("--no-auto-repair", "repair replicas only when told to")
-    .option("--guardrail <name=number>", `a limit for roles that are no superusers, as in tables_fail_threshold=100; may be repeated`, guardrail)
+    .option("--guardrail <name=value>", `a limit for roles that are no superusers, as in tables_fail_threshold=100; may be repeated`, guardrail)
     .option("--read-timeout <ms>", "read_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.readMs)
     .option("--range-timeout <ms>", "range_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.rangeMs)
     .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
@@ -228,9 +228,12 @@ function releaseVersion(text: string): string {
 }
 
 function guardrail(text: string, before: GuardrailSettings | undefined): GuardrailSettings {
-  const [, name = "", value] = /^(\w+)=(-?\d+)$/.exec(text) ?? []
-  if (!GUARDRAIL_SETTINGS.includes(name)) throw new InvalidArgumentError(`expected one of ${GUARDRAIL_SETTINGS.join(", ")}, and a number`)
-  return { ...before, [name]: Number(value) }
+  const [, name = "", value = ""] = /^(\w+)=(.*)$/.exec(text) ?? []
+  try {
+    return { ...before, [name]: parseGuardrail(name, value) }
+  } catch (error) {
+    throw new InvalidArgumentError((error as Error).message)
+  }
 }
 
 function ipv4(text: string): string {

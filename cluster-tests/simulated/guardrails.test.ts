@@ -1,8 +1,12 @@
-// Thresholds for what roles may make, in the words of Cassandra 5.0.6.
+// Thresholds for what roles may make and ask, in the words of Cassandra.
 import { expect, test } from "vitest"
+import { parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
 import { run as password } from "../../node/password-job.ts"
 import { OPEN } from "../../node/security-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClientOptions, boundValues } from "../../simulation/simulated-client.ts"
+import { type SecuredNode, securedNode } from "./secured-node.ts"
 
 const REPLICATION = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
 const GUARDRAILS = {
@@ -39,4 +43,73 @@ test("above a threshold there is a warning, above the next a refusal; superusers
   expect(await ask("CREATE TABLE b.x (k int PRIMARY KEY)")).toBe("Guardrail tables violated: Creating table x, current number of tables 4 exceeds warning threshold of 3.")
   await expect(ask("CREATE TABLE b.y (k int PRIMARY KEY)")).rejects.toThrow("Cannot have more than 4 tables, aborting the creation of table y")
   expect(await ask("CREATE TABLE b.y (k int PRIMARY KEY)", "cassandra")).toBe("")
+})
+
+/** `settings`: as on the command line. */
+async function guarded(settings: string): Promise<SecuredNode> {
+  const pairs = settings.trim().split(/\s+/).map((pair) => pair.split("=") as [string, string])
+  const guardrails = Object.fromEntries(pairs.map(([name, text]) => [name, parseGuardrail(name, text)]))
+  const node = await securedNode({ hasPermissions: false }, { guardrails })
+  await node.prepareWith("CREATE TABLE ks.t (k int, c int, v text, l list<int>, f frozen<set<text>>, PRIMARY KEY (k, c))")
+  return node
+}
+
+const ROW = "WHERE k = 1 AND c = 1"
+const verdict = (answer: Promise<{ warnings: readonly string[] }>): Promise<string> =>
+  answer.then(({ warnings }) => warnings.map((warning) => `warning: ${warning}`).join("\n") || "ok", (error: Error) => `refused: ${error.message}`)
+
+test("what requests are warned of and refused for", async () => {
+  const { ask } = await guarded(`
+    page_size_warn_threshold=10 page_size_fail_threshold=20 partition_keys_in_select_warn_threshold=2 in_select_cartesian_product_fail_threshold=3
+    items_per_collection_warn_threshold=2 collection_size_fail_threshold=15B column_value_size_fail_threshold=24B vector_dimensions_fail_threshold=4
+    minimum_replication_factor_fail_threshold=2 maximum_replication_factor_fail_threshold=3 batch_size_fail_threshold=60B
+    read_consistency_levels_warned=ALL,two write_consistency_levels_disallowed=ANY table_properties_warned=comment
+    allow_filtering_enabled=false group_by_enabled=false user_timestamps_enabled=false read_before_write_list_operations_enabled=false
+    secondary_indexes_enabled=false alter_table_enabled=false drop_truncate_table_enabled=false drop_keyspace_enabled=false
+    uncompressed_tables_enabled=false compact_tables_enabled=false simplestrategy_enabled=false`)
+  const requests: (string | [string, ClientOptions])[] = [
+    ...[10, 11, 21].map((pageSize): [string, ClientOptions] => ["SELECT * FROM ks.t", { pageSize }]), ["SELECT * FROM system.local", { pageSize: 5000 }],
+    "SELECT * FROM ks.t WHERE k IN (1, 2, 3)", "SELECT * FROM ks.t WHERE k = 1 AND c IN (1, 2, 3, 4)",
+    "SELECT * FROM ks.t WHERE v = '' ALLOW FILTERING", "SELECT k FROM ks.t GROUP BY k",
+    [`SELECT * FROM ks.t ${ROW}`, { consistency: CONSISTENCY.all }], [`DELETE FROM ks.t ${ROW}`, { consistency: CONSISTENCY.any }],
+    `UPDATE ks.t SET l = [1, 2, 3] ${ROW}`, `UPDATE ks.t SET l += [1, 2, 3, 4] ${ROW}`, `UPDATE ks.t SET f = {'a', 'b', 'c'} ${ROW}`,
+    `UPDATE ks.t SET v = '${"x".repeat(25)}' ${ROW}`, `UPDATE ks.t SET l[0] = 1 ${ROW} IF EXISTS`,
+    `BEGIN BATCH DELETE FROM ks.t USING TIMESTAMP 1 ${ROW} APPLY BATCH`, `BEGIN BATCH DELETE FROM ks.t ${ROW}; DELETE FROM ks.t WHERE k = 2 APPLY BATCH`,
+    "CREATE INDEX ON ks.t (v)", "ALTER TABLE ks.t ADD w int", "ALTER TABLE ks.t WITH comment = 'c'", "ALTER TABLE ks.t WITH compression = {'enabled': false}",
+    "TRUNCATE ks.t", "DROP TABLE ks.t", "DROP KEYSPACE ks", "CREATE TABLE ks.c (k int PRIMARY KEY, v int) WITH COMPACT STORAGE",
+    "CREATE TABLE ks.v (k int PRIMARY KEY, v list<vector<float, 5>>)", `CREATE KEYSPACE a ${REPLICATION}`,
+    ...[1, 4].map((factor) => `CREATE KEYSPACE a WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': ${factor}}`),
+  ]
+  let session = ""
+  for (const request of requests) {
+    const [text, options] = typeof request === "string" ? [request] : request
+    session += `${text}${options === undefined ? "" : ` ${JSON.stringify(options)}`}\n  ${await verdict(ask("u", text, options))}\n`
+  }
+  await expect(session).toMatchFileSnapshot("testdata/guardrails.txt")
+  expect(await verdict(ask("cassandra", "SELECT * FROM ks.t WHERE v = '' ALLOW FILTERING"))).toBe("ok")
+})
+
+test("no way of writing gets around them, and nothing is written", async () => {
+  const { cluster, client, ask } = await guarded("column_value_size_fail_threshold=4B maximum_timestamp_fail_threshold=1d minimum_timestamp_fail_threshold=1d")
+  const values = [Buffer.from("large")]
+  for (const query of [`UPDATE ks.t SET v = ? ${ROW}`, "INSERT INTO ks.t (k, c, v) VALUES (1, 1, ?) IF NOT EXISTS", `UPDATE ks.t SET v = ?, l -= [1] ${ROW}`]) {
+    const { prepared } = await cluster.wait(client("cassandra").prepare(query))
+    await expect(cluster.wait(client("u").execute(prepared!.id, { values })), query).rejects.toThrow("column_value_size")
+    await expect(cluster.wait(client("u").batch("LOGGED", [{ query, preparedId: null, values: boundValues(values) }]))).rejects.toThrow("column_value_size")
+  }
+  await expect(ask("u", "DELETE FROM ks.t USING TIMESTAMP 9000000000000000 WHERE k = 1")).rejects.toThrow("maximum_timestamp")
+  await expect(ask("u", `UPDATE ks.t SET v = '' ${ROW}`, { timestamp: 1 })).rejects.toThrow("minimum_timestamp")
+  expect((await ask("u", `SELECT * FROM ks.t ${ROW}`, { consistency: CONSISTENCY.serial })).rows).toEqual([])
+  await ask("u", `UPDATE ks.t SET v = 'fits' ${ROW} IF v = null`)
+})
+
+test("tombstones count for superusers too", async () => {
+  const { ask, prepareWith } = await guarded("tombstone_warn_threshold=1 tombstone_failure_threshold=3")
+  const read = (): Promise<string> => verdict(ask("cassandra", "SELECT * FROM ks.t WHERE k = 1"))
+  await prepareWith(`DELETE FROM ks.t ${ROW}`)
+  expect(await read()).toBe("ok")
+  await prepareWith("INSERT INTO ks.t (k, c, v) VALUES (1, 2, null)")
+  expect(await read()).toContain("warning: Read 1 live rows and 2 tombstone cells for query SELECT")
+  await prepareWith("DELETE FROM ks.t WHERE k = 1 AND c > 5")
+  expect(await read()).toMatch(/^refused: .*READ_TOO_MANY_TOMBSTONES/)
 })

@@ -24,11 +24,12 @@ import type { Random } from "../../runtime/random.ts"
 import { Access, type AccessDeps } from "./access.ts"
 import { type Audit, categoryOf } from "./audit.ts"
 import { BatchWriter } from "./batch.ts"
-import { batchWarnings } from "./batch-guardrails.ts"
+import { type BatchLimits, batchLimits, batchWarnings } from "../guardrails/batch-guardrails.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { validateForCas, validateForCasCommit, validateForCounters, validateForRead, validateForWrite } from "../cluster/consistency.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
-import type { GuardrailSettings } from "./guardrails.ts"
+import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
+import { RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import type { Executor } from "./newest-schema.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
@@ -94,6 +95,9 @@ export class StatementExecutor implements Executor {
   readonly #access: Access | null
   /** Null: nobody keeps a record. */
   audit: Audit | null = null
+  /** Null: none is set. */
+  readonly #guardrails: RequestGuardrails | null
+  readonly #batchLimits: BatchLimits
   readonly #masked = new WeakMap<Prepared, Plan>()
   /** Shorter mutations need no check. */
   readonly #suspectBytes: number
@@ -117,6 +121,9 @@ export class StatementExecutor implements Executor {
     this.#context = { writer: this.#writer, timestampHigh: 0, timestampLow: 0, nowSeconds: 0 }
     this.#batches = new BatchWriter(coordinator)
     this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
+    const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
+    this.#guardrails = deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { self, metadata, clock, isGuarded })
+    this.#batchLimits = batchLimits(deps.guardrails)
     this.#suspectBytes = Math.min(SUSPECT_BYTES, coordinator.maxMutationBytes)
     const compile = (text: string): Prepared => this.#compiled(text, null).prepared
     this.#tracing = new Tracing({ self, clock, random: random.child("traces"), coordinator, reportBug, compile, current: () => metadata.current() })
@@ -218,7 +225,7 @@ export class StatementExecutor implements Executor {
   #batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply, keyspace: string | null, session: TraceSession | null): void {
     const texts: string[] = []
     reply.statement = texts
-    const statements = entries.map((entry) => this.#batchStatement(entry, keyspace, texts, reply.client))
+    const statements = entries.map((entry) => this.#batchStatement(entry, keyspace, texts, options, reply))
     if (statements.some(({ plan }) => plan.kind === "cas")) {
       this.#later(this.#conditional(bindConditionalBatch(statements, this.#nowSeconds(options)), options, reply), reply, session)
       return
@@ -236,12 +243,12 @@ export class StatementExecutor implements Executor {
   }
 
   /** `texts` get the statement's. */
-  #batchStatement({ query, preparedId, values }: BatchEntry, keyspace: string | null, texts: string[], client: ClientState): ConditionalEntry {
+  #batchStatement({ query, preparedId, values }: BatchEntry, keyspace: string | null, texts: string[], options: QueryOptions, reply: Reply): ConditionalEntry {
     if (query !== null) texts.push(query)
-    const { prepared } = query === null ? this.#prepared.find(preparedId ?? "", client, false) : this.#compiled(query, keyspace)
+    const { prepared } = query === null ? this.#prepared.find(preparedId ?? "", reply.client, false) : this.#compiled(query, keyspace)
     if (query === null) texts.push(prepared.text)
     const { plan } = prepared
-    this.#admit(prepared, client)
+    this.#admit(prepared, options, reply)
     if (plan.kind !== "write" && plan.kind !== "cas") throw new InvalidRequestError("Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.")
     const markers = prepared.bindVariables.length
     if (query !== null && markers !== values.count) throw new InvalidRequestError(`There were ${markers} markers(?) in CQL but ${values.count} bound variables`)
@@ -275,8 +282,8 @@ export class StatementExecutor implements Executor {
   #run(statement: CachedStatement, options: QueryOptions, reply: Reply, resultMetadataId: string | null, session: TraceSession | null): void {
     const { prepared } = statement
     const { plan } = prepared
-    this.#admit(prepared, reply.client)
     if (prepared.warnings.length > 0) reply.warnings = [...prepared.warnings]
+    this.#admit(prepared, options, reply)
     switch (plan.kind) {
       case "write":
         this.#write(plan, options, reply, session)
@@ -317,12 +324,14 @@ export class StatementExecutor implements Executor {
   }
 
   /** Records the statement; throws when the client may not run it. */
-  #admit(prepared: Prepared, client: ClientState): void {
+  #admit(prepared: Prepared, options: QueryOptions, reply: Reply): void {
+    const { client } = reply
     if (this.audit !== null) this.audit(categoryOf(prepared.plan), { role: client.role, remote: client.remote, keyspace: prepared.keyspace }, prepared.text)
     if (this.#access === null) return
     const { plan, needs } = prepared
     this.#access.check(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
+    this.#guardrails?.statement(prepared, options, reply)
   }
 
   /** The plan that the client may see the answer of: for some, columns are masked. */
@@ -342,7 +351,8 @@ export class StatementExecutor implements Executor {
     const { clock, coordinator } = this.#deps
     const begunMs = clock.monotonicMs()
     const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
-    const applied = await coordinator.conditionalUpdate(request, serialConsistency, consistency, this.#nowSeconds({ serialConsistency, consistency, ...options }))
+    const guarded = this.#guardrails?.conditional(request, reply) ?? request
+    const applied = await coordinator.conditionalUpdate(guarded, serialConsistency, consistency, this.#nowSeconds({ serialConsistency, consistency, ...options }))
     this.latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
     const { metadata, count, rows } = request.result(applied, hidesMasked)
     reply.rows(metadata, false, false, null, count, rows)
@@ -379,6 +389,7 @@ export class StatementExecutor implements Executor {
     }
     const { coordinator } = this.#deps
     const { out } = this.#writer
+    this.#guardrails?.mutations(out.view(), reply)
     if (out.length >= this.#suspectBytes) this.#checkSizes(out.view(), count)
     if (isCounterTable(plan.table)) {
       coordinator.writeCounters(plan.table.keyspace, out.view(), count, options.consistency, WriteRun.take(this.#writeRuns, this.latencies, plan, reply, session))
@@ -394,7 +405,8 @@ export class StatementExecutor implements Executor {
     const counter = plans.find(({ table }) => isCounterTable(table))
     if (counter !== undefined) validateForCounters(options.consistency, counter.table.name)
     const mutations = this.#writer.out.view()
-    const warnings = batchWarnings(type, plans, mutations, count, metadata.current().schema)
+    this.#guardrails?.mutations(mutations, reply)
+    const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     if (mutations.length >= this.#suspectBytes) this.#checkSizes(mutations, count)
     const run = WriteRun.take(this.#writeRuns, this.latencies, plans, reply, session)
@@ -409,8 +421,9 @@ export class StatementExecutor implements Executor {
     checkDerivedKeys(mutations, count, schema)
   }
 
-  #read(plan: ReadPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean, session: TraceSession | null): void {
+  #read(asked: ReadPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean, session: TraceSession | null): void {
     validateForRead(options.consistency)
+    const plan = this.#guardrails?.read(asked, reply) ?? asked
     if (plan.direct !== null && session === null && this.#readDirect(plan.direct, options, reply, metadataChanged)) return
     const select = plan.bind(options, this.#nowSeconds(options))
     const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.latencies)

@@ -6,7 +6,8 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ClusterMetadata, MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
-import { type GuardrailSettings, guardSchema } from "./guardrails.ts"
+import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
+import { guardSchema } from "../guardrails/schema-guardrails.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Access } from "./access.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
@@ -38,6 +39,7 @@ const MOVE_POLL_MS = 100
 export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan, timestamps: WriteTimestamps, reply: Reply): Promise<void> {
   const { metadata, clock, random, coordinator, access, guardrails } = deps
   const isGuarded = guardrails !== undefined && access !== null && !access.roleOf(reply.client).isSuper
+  const earlier = reply.warnings ?? []
   // Whether there is anything to do, or to refuse, must not be said by a schema that others have changed since.
   const isNewest = await metadata.reachedNewest()
   const moveEndsMs = clock.monotonicMs() + MOVE_TIMEOUT_MS
@@ -52,7 +54,7 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
       if (isNewest || !(error instanceof RequestError)) throw error
       throw new RequestError(ERROR_CODE.server, `This node could not ask for the newest schema. By the one it has: ${error.message}`)
     }
-    const warnings = [...outcome.warnings, ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : [])]
+    const warnings = [...earlier, ...outcome.warnings, ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : [])]
     if (warnings.length > 0) reply.warnings = warnings
     if (outcome.event === null) {
       if (!isNewest) addWarning(reply, "This node could not ask for the newest schema: by the one it has there is nothing to do")

@@ -2,6 +2,7 @@
 // byte formats; uuids are those Cassandra gives its own tables: the md5 name UUID of keyspace and table name.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnDescriptor, ColumnKind, TableDescriptor, TableId, TableOptions } from "../../data/schema.ts"
+import { FIRST_USER_TABLE } from "../../data/schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { assert, md5 } from "../../runtime/pure.ts"
@@ -18,7 +19,6 @@ export interface SystemTableDefinition {
   readonly options?: Partial<TableOptions>
 }
 
-const SYSTEM_TABLE_IDS_END = 1000
 
 /** The UUID (version 3) that Cassandra derives from a system table's names. */
 export function systemTableUuid(keyspace: string, table: string): string {
@@ -29,7 +29,7 @@ export function systemTableUuid(keyspace: string, table: string): string {
 }
 
 export function systemTable(keyspace: string, definition: SystemTableDefinition, defaults: Partial<TableOptions> = {}): TableDescriptor {
-  assert(definition.id > 0 && definition.id < SYSTEM_TABLE_IDS_END, `system table id ${definition.id}`)
+  assert(definition.id > 0 && definition.id < FIRST_USER_TABLE, `system table id ${definition.id}`)
   const columns: ColumnDescriptor[] = []
   addColumns(columns, definition.partitionKey, "partition_key")
   addColumns(columns, definition.clustering ?? {}, "clustering")

@@ -8,24 +8,36 @@ import type { Schema } from "../../data/schema.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { mutationSizeAt } from "../requests/mutation-tables.ts"
+import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
 
-/** batch_size_warn_threshold, batch_size_fail_threshold, unlogged_batch_across_partitions_warn_threshold. */
-const WARN_BYTES = 5 * 1024
-const FAIL_BYTES = 50 * 1024
-const WARN_PARTITIONS = 10
+export interface BatchLimits {
+  readonly warnBytes: number
+  readonly failBytes: number
+  readonly warnPartitions: number
+}
+
+export function batchLimits(settings: GuardrailSettings = {}): BatchLimits {
+  const limit = (name: string, usual: number): number => (name in settings ? (limitOf(settings, name) ?? Infinity) : usual)
+  return {
+    warnBytes: limit("batch_size_warn_threshold", 5 * 1024), failBytes: limit("batch_size_fail_threshold", 50 * 1024),
+    warnPartitions: limit("unlogged_batch_across_partitions_warn_threshold", 10),
+  }
+}
 
 /** Null, nearly always: nothing to say. `mutations`: `count` of them, one behind the other. Throws InvalidRequestError. */
-export function batchWarnings(type: BatchType, plans: readonly WritePlan[], mutations: Buffer, count: number, schema: Schema): string[] | null {
-  const isLarge = mutations.length > WARN_BYTES
+export function batchWarnings(
+  { warnBytes, failBytes, warnPartitions }: BatchLimits, type: BatchType, plans: readonly WritePlan[], mutations: Buffer, count: number, schema: Schema,
+): string[] | null {
+  const isLarge = mutations.length > Math.min(warnBytes, failBytes)
   const isUnlogged = type !== "LOGGED"
-  if (count === 1 || (!isLarge && (count <= WARN_PARTITIONS || !isUnlogged))) return null
+  if (count === 1 || (!isLarge && (count <= warnPartitions || !isUnlogged))) return null
   const partitions = countPartitions(mutations, schema)
   if (partitions === 1) return null
   const tables = [...new Set(plans.map(({ table }) => `${table.keyspace}.${table.name}`))].join(", ")
   const warnings: string[] = []
-  if (mutations.length > FAIL_BYTES) throw new InvalidRequestError("Batch too large")
-  if (isLarge) warnings.push(`Batch for [${tables}] is of size ${mutations.length}, exceeding specified threshold of ${WARN_BYTES} by ${mutations.length - WARN_BYTES}.`)
-  if (isUnlogged && partitions > WARN_PARTITIONS) {
+  if (mutations.length > failBytes) throw new InvalidRequestError("Batch too large")
+  if (isLarge) warnings.push(`Batch for [${tables}] is of size ${mutations.length}, exceeding specified threshold of ${warnBytes} by ${mutations.length - warnBytes}.`)
+  if (isUnlogged && partitions > warnPartitions) {
     warnings.push(
       `Unlogged batch covering ${partitions} partitions detected against table${tables.includes(",") ? "s" : ""} [${tables}]. You should use a logged batch for atomicity, or asynchronous writes for performance.`,
     )

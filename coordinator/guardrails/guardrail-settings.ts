@@ -1,0 +1,46 @@
+// Guardrails as an operator sets them: cassandra.yaml's names, and what their values look like.
+import { CONSISTENCY, consistencyName } from "../../cql/errors.ts"
+import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
+import { FEATURES, LISTS, THRESHOLDS } from "./guardrail-texts.ts"
+
+/** Sizes in bytes, times in milliseconds. A threshold that is absent or -1 is off. */
+export type GuardrailSettings = Readonly<Record<string, number | boolean | readonly string[]>>
+
+export const GUARDRAIL_SETTINGS: readonly string[] = [
+  ...Object.keys(THRESHOLDS).flatMap((name) => [`${name}_warn_threshold`, `${name}_fail_threshold`]),
+  ...Object.keys(FEATURES),
+  ...Object.keys(LISTS).flatMap((name) => [`${name}_warned`, `${name}_disallowed`]),
+  // These hold for superusers too, and where nobody logs in.
+  "tombstone_warn_threshold", "tombstone_failure_threshold",
+  "batch_size_warn_threshold", "batch_size_fail_threshold", "unlogged_batch_across_partitions_warn_threshold",
+]
+
+/** Lists have commas. Throws an Error that says what is expected. */
+export function parseGuardrail(name: string, text: string): GuardrailSettings[string] {
+  if (!GUARDRAIL_SETTINGS.includes(name)) throw new Error(`expected one of ${GUARDRAIL_SETTINGS.join(", ")}`)
+  if (name.endsWith("_enabled")) {
+    if (text !== "true" && text !== "false") throw new Error(`${name} must be true or false`)
+    return text === "true"
+  }
+  if (!name.endsWith("_threshold")) return listOf(name, text)
+  if (text === "-1") return -1
+  if (/^(column_value|collection|batch)_size/.test(name)) return inUnit(text, name, SIZE_UNITS, "64KiB")
+  if (name.includes("_timestamp_")) return inUnit(text, name, TIME_UNITS, "1d")
+  if (!/^\d+$/.test(text)) throw new Error(`${name} must be a whole number, or -1 for none`)
+  return Number(text)
+}
+
+/** Null: it is off. */
+export function limitOf(settings: GuardrailSettings, name: string): number | null {
+  const value = settings[name]
+  return typeof value === "number" && value > 0 ? value : null
+}
+
+function listOf(name: string, text: string): string[] {
+  const words = text.split(/[\s,]+/).filter((word) => word !== "")
+  if (name.startsWith("table_properties")) return words.map((word) => word.toLowerCase())
+  const levels = words.map((word) => word.toUpperCase())
+  const unknown = levels.find((level) => !Object.values(CONSISTENCY).map(consistencyName).includes(level))
+  if (unknown !== undefined) throw new Error(`${name}: ${unknown} is no consistency level`)
+  return levels
+}

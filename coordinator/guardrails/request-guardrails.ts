@@ -1,0 +1,147 @@
+// Guardrails on requests. They are asked when a statement is run, not when it is compiled, because all roles share its plan.
+// As in Cassandra they hold for roles that are no superusers; those on tombstones hold for everybody.
+import { ReadFailureError, consistencyName } from "../../cql/errors.ts"
+import type { Statement } from "../../cql/language/ast.ts"
+import { parseCounted } from "../../cql/language/parse.ts"
+import type { CasRequest, Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
+import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
+import { SelectPlan } from "../../cql/select/select-plan.ts"
+import type { KeyRestriction } from "../../cql/select/select-restriction.ts"
+import { orderValues } from "../../cql/statements/bind-variables.ts"
+import { ConditionalPlan } from "../../cql/writes/cas-plan.ts"
+import { FIRST_USER_TABLE } from "../../data/schema.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { Guard } from "./guard.ts"
+import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
+import type { Feature } from "./guardrail-texts.ts"
+import { TombstoneGuard } from "./tombstone-guard.ts"
+import { ABOUT_VALUES, guardValues } from "./value-guardrails.ts"
+
+/** The protocol's reason of a failure. */
+const READ_TOO_MANY_TOMBSTONES = 1
+const MAX_QUERY_TEXT = 512
+
+export interface GuardrailDeps {
+  readonly self: NodeId
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly isGuarded: (client: ClientState) => boolean
+}
+
+/** What a statement uses, whatever is bound to it. */
+interface Usage {
+  readonly features: readonly Feature[]
+  readonly properties: readonly string[]
+}
+
+/** Its methods add warnings to the reply, or throw InvalidRequestError before anything has changed. */
+export class RequestGuardrails {
+  readonly #settings: GuardrailSettings
+  readonly #deps: GuardrailDeps
+  readonly #usages = new WeakMap<Prepared, Usage>()
+  readonly #looksAtValues: boolean
+
+  constructor(settings: GuardrailSettings, deps: GuardrailDeps) {
+    this.#settings = settings
+    this.#deps = deps
+    this.#looksAtValues = Object.keys(settings).some((name) => ABOUT_VALUES.test(name) && limitOf(settings, name) !== null)
+  }
+
+  statement(prepared: Prepared, options: QueryOptions, reply: Reply): void {
+    const { plan } = prepared
+    // Drivers could not connect if their own queries were refused.
+    if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
+    const guard = new Guard(this.#settings, reply)
+    const usage = this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text).statement, plan)
+    this.#usages.set(prepared, usage)
+    for (const feature of usage.features) guard.feature(feature)
+    guard.values("table_properties", usage.properties)
+    const level = consistencyName(options.consistency)
+    if (plan.kind === "write" || plan.kind === "batch") guard.values("write_consistency_levels", [level])
+    if (plan.kind === "cas") guard.values("write_consistency_levels", [level, consistencyName(options.serialConsistency)])
+    if (plan.kind !== "read") return
+    guard.values("read_consistency_levels", [level])
+    guard.threshold("page_size", plan.table.name, options.pageSize)
+    if (plan instanceof SelectPlan) guardIn(guard, plan, orderValues(options.values, prepared.bindVariables))
+  }
+
+  mutations(mutations: Buffer, reply: Reply): void {
+    const { metadata, clock, isGuarded } = this.#deps
+    if (!this.#looksAtValues || !isGuarded(reply.client)) return
+    guardValues(new Guard(this.#settings, reply), mutations, metadata.current().schema, clock.nowMicros())
+  }
+
+  /** The same update, whose mutation is judged before it is proposed. */
+  conditional(request: CasRequest, reply: Reply): CasRequest {
+    return {
+      table: request.table, key: request.key, read: () => request.read(), newestMicros: () => request.newestMicros(),
+      applies: () => request.applies(), result: (...outcome) => request.result(...outcome),
+      encode: (context) => {
+        const from = context.writer.out.length
+        const count = request.encode(context)
+        this.mutations(context.writer.out.view(from), reply)
+        return count
+      },
+    }
+  }
+
+  /** The same read, with its tombstones counted. A read of one row keeps its short way, and is not counted. */
+  read(plan: ReadPlan, reply: Reply): ReadPlan {
+    const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
+    const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity
+    const isOneRow = plan.direct !== null && plan instanceof SelectPlan && plan.definition.where.fixed.size === plan.table.clustering.length
+    if (Math.min(warn, fail) === Infinity || isOneRow || isSystemRead(plan)) return plan
+    const query = String(reply.statement).slice(0, MAX_QUERY_TEXT)
+    const bind: ReadPlan["bind"] = (options, nowSeconds) => {
+      const { consistency } = options
+      return new TombstoneGuard(plan.bind(options, nowSeconds), { warn, fail, query, failure: () => this.#tooMany(consistency) })
+    }
+    return { ...plan, direct: null, bind }
+  }
+
+  #tooMany(consistency: QueryOptions["consistency"]): Error {
+    const { listenAddress: address = "0.0.0.0", listenPort = 0 } = this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
+    const error = new ReadFailureError(consistency, 0, 1, [{ address, code: READ_TOO_MANY_TOMBSTONES }], false)
+    error.message += `: READ_TOO_MANY_TOMBSTONES from /${address}:${listenPort}`
+    return error
+  }
+}
+
+function isSystemRead({ table }: ReadPlan): boolean {
+  return table.id < FIRST_USER_TABLE
+}
+
+function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, values: BoundValues): void {
+  const combinations = (restrictions: readonly KeyRestriction[]): number =>
+    restrictions.reduce((product, each) => product * (each.kind === "in" ? each.tuples(values).length : 1), 1)
+  const keys = combinations(where.keys ?? [])
+  guard.threshold("in_select_cartesian_product", "partition key", keys)
+  guard.threshold("partition_keys_in_select", table.name, keys)
+  guard.threshold("in_select_cartesian_product", "clustering key", combinations(where.clustering))
+}
+
+function usageOf(statement: Statement, plan: Plan): Usage {
+  const { kind } = statement
+  const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
+  const plans = plan instanceof ConditionalPlan ? plan.statements : [plan]
+  const uses: Partial<Record<Feature, boolean>> = {
+    allow_filtering_enabled: kind === "select" && statement.allowFiltering,
+    group_by_enabled: kind === "select" && statement.groupBy.length > 0,
+    user_timestamps_enabled: members.some((member) => "using" in member && member.using.timestamp !== null),
+    read_before_write_list_operations_enabled: plans.some((each) => "readsFirst" in each && each.readsFirst),
+    secondary_indexes_enabled: kind === "createIndex",
+    alter_table_enabled: kind === "alterTable" && ["add", "drop", "rename"].includes(statement.alteration.kind),
+    drop_truncate_table_enabled: kind === "dropTable" || kind === "truncate",
+    drop_keyspace_enabled: kind === "dropKeyspace",
+    compact_tables_enabled: kind === "createTable" && statement.compactStorage,
+  }
+  const given = kind === "alterTable" ? statement.alteration : statement
+  const hasProperties = given.kind === "options" || given.kind === "createTable" || given.kind === "createView" || given.kind === "alterView"
+  return {
+    features: (Object.keys(uses) as Feature[]).filter((feature) => uses[feature]),
+    properties: hasProperties ? given.properties.map(({ name }) => name) : [],
+  }
+}

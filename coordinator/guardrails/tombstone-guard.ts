@@ -1,0 +1,59 @@
+// tombstone_warn_threshold and tombstone_failure_threshold: counts what is dead among the merged rows of one page.
+import type { Select } from "../../cql/plan.ts"
+import { ByteReader } from "../../data/bytes.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
+import type { Deletion, RangeTombstone } from "../../data/row.ts"
+import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
+import type { Token } from "../../data/topology.ts"
+import { Buffer } from "../../runtime/pure.ts"
+
+export interface TombstoneLimits {
+  readonly warn: number
+  readonly fail: number
+  readonly query: string
+  readonly failure: () => Error
+}
+
+export class TombstoneGuard implements Select {
+  readonly #select: Select
+  readonly #limits: TombstoneLimits
+  #live = 0
+  #tombstones = 0
+
+  constructor(select: Select, limits: TombstoneLimits) {
+    this.#select = select
+    this.#limits = limits
+  }
+
+  next(): ReadCommand | null {
+    if (this.#tombstones > this.#limits.fail) throw this.#limits.failure()
+    return this.#select.next()
+  }
+
+  result(): ReturnType<Select["result"]> {
+    const result = this.#select.result()
+    const { warn, query } = this.#limits
+    if (this.#tombstones <= warn) return result
+    const warning = `Read ${this.#live} live rows and ${this.#tombstones} tombstone cells for query ${query} (see tombstone_warn_threshold)`
+    return { ...result, warnings: [...result.warnings, warning] }
+  }
+
+  partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
+    this.#select.partition(token, key, deletion)
+  }
+  rangeTombstone(tombstone: RangeTombstone): void {
+    // Cassandra counts both bounds.
+    this.#tombstones += 2
+    this.#select.rangeTombstone(tombstone)
+  }
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+    const row = Buffer.from(bytes.buffer, bytes.byteOffset + from, to - from)
+    const cells = (itemFlags(row, 0) & FLAG.simple) === 0 ? decodeRow(new ByteReader(row)).cells : []
+    this.#tombstones += Math.max(cells.filter(({ value }) => value === null).length, live ? 0 : 1)
+    if (live) this.#live++
+    return this.#tombstones <= this.#limits.fail && this.#select.row(bytes, from, to, live)
+  }
+  partitionEnd(): void {
+    this.#select.partitionEnd()
+  }
+}

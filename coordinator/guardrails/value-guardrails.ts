@@ -1,0 +1,47 @@
+// Guardrails on what is written, judged by the mutations: literals, bound values, JSON and results of functions count alike.
+// Of a collection only what one statement adds is seen.
+import { type PartitionUpdate, decodeMutations } from "../../data/decode-mutation.ts"
+import type { Cell } from "../../data/row.ts"
+import type { ColumnSchema, Schema } from "../../data/schema.ts"
+import { toNumber } from "../../data/timestamp.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Guard } from "./guard.ts"
+
+/** The settings that need `guardValues`. */
+export const ABOUT_VALUES = /^(column_value_size|collection_size|items_per_collection|m..imum_timestamp)_/
+
+export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, nowMicros: number): void {
+  for (const update of decodeMutations(mutations)) {
+    const table = schema.tableById(update.table)
+    if (table === null) continue
+    for (const timestamp of timestampsOf(update)) {
+      guard.threshold("maximum_timestamp", table.name, timestamp, (ms) => nowMicros + 1000 * ms)
+      guard.threshold("minimum_timestamp", table.name, timestamp, (ms) => nowMicros - 1000 * ms)
+    }
+    for (const row of update.rows) {
+      for (const [id, cells] of Map.groupBy(row.cells.filter(({ value }) => value !== null), ({ column }) => column)) {
+        const column = table.columnById[id] ?? null
+        if (column !== null) guardColumn(guard, column, cells)
+      }
+    }
+  }
+}
+
+function guardColumn(guard: Guard, { name, type }: ColumnSchema, cells: readonly Cell[]): void {
+  // The path of a list's element is not the user's.
+  const parts = cells.flatMap(({ path, value }) => (type.kind === "set" || type.kind === "map" ? [path, value] : [value]))
+  const sizes = parts.map((part) => part?.length ?? 0)
+  guard.threshold("column_value_size", name, sizes.reduce((most, size) => Math.max(most, size)))
+  if (type.kind !== "list" && type.kind !== "set" && type.kind !== "map") return
+  const head = Buffer.from(cells[0]?.value?.subarray(0, 4) ?? [])
+  guard.threshold("items_per_collection", name, type.frozen && head.length === 4 ? head.readInt32BE(0) : cells.length)
+  guard.threshold("collection_size", name, sizes.reduce((sum, size) => sum + size))
+}
+
+function timestampsOf({ deletion, rangeTombstones, rows }: PartitionUpdate): Set<number> {
+  const stamped = [
+    deletion, ...rangeTombstones.map((range) => range.deletion),
+    ...rows.flatMap((row) => [row.marker, row.deletion, ...(row.cells.length > 0 ? row.cells : row.complexDeletions.map((each) => each.deletion))]),
+  ]
+  return new Set(stamped.filter((each) => each !== null).map((each) => toNumber(each.timestampHigh, each.timestampLow)))
+}
