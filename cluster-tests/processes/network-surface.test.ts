@@ -8,7 +8,7 @@ import { WebSocket } from "ws"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import {
   authResponseFrame, batchFrame, executeFrame, optionsFrame, parseFrames, prepareFrame, queryFrame, registerFrame, startupFrame,
-} from "../../cql/protocol/testing.ts"
+} from "../../cql/protocol/client-side.ts"
 import { encodeHandshake } from "../../runtime/real/network-handshake.ts"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "./cluster.ts"

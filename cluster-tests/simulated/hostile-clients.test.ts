@@ -1,7 +1,7 @@
 // Attacks by strangers, and by roles that may do little.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { TestConnection, authResponseFrame, optionsFrame, startupFrame } from "../../cql/protocol/testing.ts"
+import { TestConnection, authResponseFrame, optionsFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 import { boundValues } from "../../simulation/simulated-client.ts"
 import { securedNode } from "./secured-node.ts"
 
