@@ -36,6 +36,10 @@ function workloads(keys: number): Workload[] {
       name: "read", query: "SELECT * FROM bench.rows WHERE pk = ? AND ck = ?", values: `k${keys},i1`, shapes: SHAPES,
       fill: { query: `INSERT INTO bench.rows ${INSERT}`, values: `s${keys},i1,${TEXTS}`, count: keys },
     },
+    {
+      name: "conditional", query: "UPDATE bench.rows SET c0 = ? WHERE pk = ? AND ck = ? IF EXISTS", values: `b34,k${keys},i1`, shapes: ["3x16"],
+      fill: { query: `INSERT INTO bench.rows ${INSERT}`, values: `s${keys},i1,${TEXTS}`, count: keys },
+    },
     { name: "view1", query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)", values: `${moving},${moving},b34,b34,b34`, shapes: SHAPES },
     { name: "view3", query: "INSERT INTO bench.three (pk, k1, k2, k3, c0, c1) VALUES (?, ?, ?, ?, ?, ?)", values: `${moving},${moving},${moving},${moving},b34,b34`, shapes: ["3x32"] },
   ]
@@ -96,7 +100,8 @@ async function measure(nodes: readonly ServerProcess[], workload: Workload, shap
   const before = allCpuUs(nodes)
   const result = await runLoad({ ...load, seconds, warmSeconds: 0 })
   await untilNothingIsOwed(nodes)
-  if (result.errors > 0) throw new Error(`${workload.name} ${shape}: ${result.errors} errors`)
+  // Conditional updates that meet on a key may be told that their fate is unknown.
+  if (result.errors > (workload.name === "conditional" ? result.requests / 500 : 0)) throw new Error(`${workload.name} ${shape}: ${result.errors} errors`)
   const figure = { workload: workload.name, shape, ...result, settledUs: (allCpuUs(nodes) - before) / result.requests }
   console.log(JSON.stringify(figure))
   return figure

@@ -78,6 +78,14 @@ export class MutationWriter {
     out.copy(source, from, to)
   }
 
+  /** In the place of `begin`: copies a whole mutation, to which updates of other tables are to be added. */
+  beginFrom(mutation: Buffer): void {
+    assert(readUint32(mutation, 0) === mutation.length, "one mutation is continued")
+    this.#start = this.out.length
+    this.#updates = readUint16(mutation, 6)
+    this.out.bytes(mutation)
+  }
+
   beginUpdate(table: TableId): void {
     const out = this.out
     const at = out.grow(UPDATE_HEADER)

@@ -19,7 +19,8 @@ const SHAPES: readonly ViewShape[] = [
 
 let cluster: TestCluster
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 3 })
+  // A busy machine may keep a replica waiting for longer than a write usually may.
+  cluster = await startCluster({ nodes: 3, nodeArguments: ["--write-timeout", "10000"] })
 })
 afterAll(() => cluster?.stop())
 

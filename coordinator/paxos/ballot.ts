@@ -5,7 +5,7 @@
 // write timestamp, and no other decided value of the partition has the same.
 //
 // Stored and shown as time UUIDs: the time in steps of 100 ns, the node as the last six bytes.
-import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import { type ByteReader, type ByteWriter, readUint16, readUint32, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import { highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -17,7 +17,10 @@ export interface Ballot {
   readonly node: number
 }
 
-const GREGORIAN_TO_UNIX_STEPS = 122_192_928_000_000_000n
+/** Steps of 100 ns from 1582, where time UUIDs begin, to 1970. In halves, to do without BigInt. */
+const UNIX_STEPS_HIGH = 0x01b21dd2
+const UNIX_STEPS_LOW = 0x13814000
+const HALF = 2 ** 32
 
 export function equalBallots(a: Ballot, b: Ballot): boolean {
   return a.micros === b.micros && a.node === b.node
@@ -45,12 +48,13 @@ export function readBallot(reader: ByteReader): Ballot {
 }
 
 export function ballotUuid({ micros, node }: Ballot): Buffer {
-  const steps = BigInt(micros) * 10n + GREGORIAN_TO_UNIX_STEPS
-  const bytes = Buffer.alloc(16)
-  bytes.writeUInt32BE(Number(steps & 0xffffffffn), 0)
-  bytes.writeUInt16BE(Number((steps >> 32n) & 0xffffn), 4)
-  bytes.writeUInt16BE(Number((steps >> 48n) & 0x0fffn) | 0x1000, 6)
-  bytes[8] = 0x80
+  const low = lowOf(micros) * 10 + UNIX_STEPS_LOW
+  const high = highOf(micros) * 10 + UNIX_STEPS_HIGH + Math.floor(low / HALF)
+  const bytes = Buffer.allocUnsafe(16)
+  writeInt32(bytes, 0, low >>> 0)
+  writeUint16(bytes, 4, high)
+  writeUint16(bytes, 6, ((high >>> 16) & 0x0fff) | 0x1000)
+  writeUint16(bytes, 8, 0x8000)
   bytes.writeUIntBE(node, 10, 6)
   return bytes
 }
@@ -61,7 +65,7 @@ export function ballotText(ballot: Ballot): string {
 }
 
 export function ballotOfUuid(bytes: Buffer): Ballot {
-  const low = BigInt(bytes.readUInt32BE(0))
-  const steps = (BigInt(bytes.readUInt16BE(6) & 0x0fff) << 48n) | (BigInt(bytes.readUInt16BE(4)) << 32n) | low
-  return { micros: Number((steps - GREGORIAN_TO_UNIX_STEPS) / 10n), node: bytes.readUIntBE(10, 6) }
+  const high = (readUint16(bytes, 6) & 0x0fff) * 0x10000 + readUint16(bytes, 4) - UNIX_STEPS_HIGH
+  const rest = (high % 10) * HALF + readUint32(bytes, 0) - UNIX_STEPS_LOW
+  return { micros: Math.trunc(high / 10) * HALF + Math.floor(rest / 10), node: bytes.readUIntBE(10, 6) }
 }

@@ -426,7 +426,7 @@ export class PaxosProposer {
   }
 
   #commitMutation(table: TableSchema, key: Buffer, proposal: Proposal): Buffer {
-    return Buffer.from(commitMutation(this.#view.snapshot().schema, table, key, proposal, Math.floor(this.#deps.clock.nowMicros() / 1_000_000)))
+    return commitMutation(this.#view.snapshot().schema, table, key, proposal, Math.floor(this.#deps.clock.nowMicros() / 1_000_000))
   }
 }
 

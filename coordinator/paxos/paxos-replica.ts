@@ -5,10 +5,10 @@
 // question asked again while the disk is still at work on the first one, and of a commit that is only in the memtable. A record
 // of the log is durable when all before it are, and all who wait share one sync.
 // The next message of the partition need not wait for that, since what it writes is synced later.
-import type { LogPosition } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
+import { type Maybe, isPromise } from "../../runtime/pure.ts"
 import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "../requests/failure.ts"
@@ -75,11 +75,18 @@ export class PaxosReplica {
    * writes is to settle its ballot.
    */
   async alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => Promise<T>): Promise<T> {
+    return this.#withState(table, key, work)
+  }
+
+  /** In the partition's turn. No promise is made while all is in memory. */
+  #withState<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState, nowSeconds: number) => Maybe<T>, isLate = never): Maybe<T> {
     const { store, clock, metadata, router: { tracing } } = this.#deps
     const { trace } = tracing
-    return this.#queue.run(table.id, key, async () => {
+    return this.#queue.run(table.id, key, (): Maybe<T> => {
+      if (isLate()) throw new Refusal(FAILURE.timeout)
       const nowSeconds = Math.floor(clock.nowMicros() / 1_000_000)
-      return work(await tracing.run(trace, () => loadState(store, this.#paxos(), table, key, nowSeconds, metadata.current().truncationEpoch(table.id))))
+      const state = tracing.run(trace, () => loadState(store, this.#paxos(), table, key, nowSeconds, metadata.current().truncationEpoch(table.id)))
+      return isPromise(state) ? state.then((loaded) => work(loaded, nowSeconds)) : work(state, nowSeconds)
     })
   }
 
@@ -87,21 +94,21 @@ export class PaxosReplica {
     return paxosTable(this.#deps.metadata.current().schema)
   }
 
-  async #step<Answer>(
+  #step<Answer>(
     table: TableSchema, key: Buffer, step: (state: AcceptorState) => Step<Answer>, isLate: () => boolean, mutationOf: (nowSeconds: number) => Buffer,
   ): Promise<Answer> {
-    const { store, clock, metadata, router: { tracing } } = this.#deps
+    const { store, router: { tracing } } = this.#deps
     const { trace } = tracing
-    const nowSeconds = Math.floor(clock.nowMicros() / 1_000_000)
-    const { answer, position } = await this.#queue.run(table.id, key, async () => {
-      if (isLate()) throw new Refusal(FAILURE.timeout)
-      const state = await tracing.run(trace, () => loadState(store, this.#paxos(), table, key, nowSeconds, metadata.current().truncationEpoch(table.id)))
-      const stepped = step(state)
-      const written: LogPosition = stepped.state === state ? store.lastPosition() : await tracing.run(trace, () => store.apply(mutationOf(nowSeconds), "replica", null))
-      return { answer: stepped.answer, position: written }
+    return new Promise((resolve, reject) => {
+      const take = (state: AcceptorState, nowSeconds: number): Maybe<void> => {
+        const stepped = step(state)
+        const answer = (): void => resolve(stepped.answer)
+        const written = stepped.state === state ? store.lastPosition() : tracing.run(trace, () => store.apply(mutationOf(nowSeconds), "replica", null))
+        return isPromise(written) ? written.then((position) => store.onDurable(position, answer)) : store.onDurable(written, answer)
+      }
+      const taken = this.#withState(table, key, take, isLate)
+      if (isPromise(taken)) taken.catch(reject)
     })
-    await new Promise<void>((resolve) => store.onDurable(position, resolve))
-    return answer
   }
 
   #receivePrepare(message: Message): void {

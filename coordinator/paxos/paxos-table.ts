@@ -6,7 +6,6 @@
 // commit needs no read: it is one mutation with the user's update and this row's, applied as any write and kept as any hint.
 // Rows expire when nobody has touched the partition for a while, as in Cassandra.
 import { MutationWriter } from "../../data/mutation.ts"
-import { combineMutations } from "../../data/combine-mutations.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { isLiveCell } from "../../data/reconcile.ts"
@@ -31,14 +30,21 @@ export function paxosTable(schema: Schema): TableSchema {
 
 function columnId(paxos: TableSchema, name: string): number {
   const column = paxos.columnByName.get(name)
-  assert(column !== undefined, `system.paxos has ${name}`)
+  assert(column !== undefined, "system.paxos has the column")
   return column.id
 }
 
+/** Parsing the table's UUID for each step took a twentieth of a conditional update. */
+const clusterings = new WeakMap<TableSchema, Buffer>()
+
 function clusteringOf(table: TableSchema): Buffer {
+  const known = clusterings.get(table)
+  if (known !== undefined) return known
   const uuid = parseUuid(table.descriptor.uuid)
   assert(uuid !== null, "tables have UUIDs")
-  return encodeClustering([uuid])
+  const clustering = encodeClustering([uuid])
+  clusterings.set(table, clustering)
+  return clustering
 }
 
 /** Reads the state. What was proposed or committed before `validFrom` (an epoch) is left out; its ballots still count. */
@@ -68,6 +74,7 @@ class StateSink implements RowSink {
   rangeTombstone(): void {}
   partitionEnd(): void {}
   row(bytes: Uint8Array, from: number, to: number): boolean {
+    // A copy: the values of the state are views of it.
     this.#row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     return true
   }
@@ -95,7 +102,7 @@ class StateSink implements RowSink {
   #value(name: string): Buffer | null {
     const id = columnId(this.#paxos, name)
     const cell = this.#row?.cells.find(({ column }) => column === id)
-    return cell === undefined || !isLiveCell(cell, this.#nowSeconds) ? null : Buffer.from(cell.value as Uint8Array)
+    return cell === undefined || !isLiveCell(cell, this.#nowSeconds) ? null : (cell.value as Buffer)
   }
 }
 
@@ -125,16 +132,18 @@ class PaxosRow {
   }
 
   setProposal({ ballot, update, epoch }: Proposal, ballotName: string, updateName: string, epochName: string): void {
-    const version = Buffer.alloc(4)
+    const version = Buffer.allocUnsafe(4)
     version.writeInt32BE(epoch)
     this.set(ballotName, ballotUuid(ballot))
     this.set(updateName, update)
     this.set(epochName, version)
   }
 
-  mutation(table: TableSchema, key: Buffer): Buffer {
-    const writer = new MutationWriter(256)
-    writer.begin(key, 0, key.length)
+  /** The row alone, or behind `update`, a mutation of the same key. */
+  mutation(table: TableSchema, key: Buffer, update: Buffer | null = null): Buffer {
+    const writer = new MutationWriter(512)
+    if (update === null) writer.begin(key, 0, key.length)
+    else writer.beginFrom(update)
     writer.beginUpdate(this.#paxos.id)
     const cells = this.#cells.toSorted((a, b) => a.column - b.column)
     writer.row({ isStatic: false, clustering: clusteringOf(table), marker: null, deletion: null, complexDeletions: [], cells })
@@ -161,7 +170,5 @@ export function commitMutation(schema: Schema, table: TableSchema, key: Buffer, 
   const row = new PaxosRow(paxosTable(schema), table, proposal.ballot, nowSeconds)
   row.setProposal(proposal, "most_recent_commit_at", "most_recent_commit", "most_recent_commit_version")
   for (const name of ["proposal_ballot", "proposal", "proposal_version"]) row.set(name, null)
-  const combined = combineMutations(Buffer.concat([proposal.update, row.mutation(table, key)]), 2, schema)
-  assert(combined.count === 1, "the update is of the same partition")
-  return combined.bytes
+  return row.mutation(table, key, proposal.update)
 }

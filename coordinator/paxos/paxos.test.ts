@@ -131,6 +131,8 @@ describe("a proposer", () => {
 test("ballots are kept in time UUIDs", () => {
   fc.assert(fc.property(fc.integer({ min: 0, max: 2 ** 52 }), fc.integer({ min: 0, max: 0xffffffff }), (micros, node) => {
     expect(ballotOfUuid(ballotUuid({ micros, node }))).toEqual({ micros, node })
+    const time = (BigInt(micros) * 10n + 122_192_928_000_000_000n).toString(16).padStart(15, "0")
+    expect(ballotUuid({ micros, node }).toString("hex", 0, 10)).toBe(`${time.slice(7)}${time.slice(3, 7)}1${time.slice(0, 3)}8000`)
   }))
 })
 

@@ -7,10 +7,13 @@ import type { Ballot } from "./ballot.ts"
 
 const REMEMBERED_MS = 10_000
 
+/** Whether something was accepted, by proposer and microseconds. */
+type Uses = Map<number, Map<number, boolean>>
+
 export class RecentBallots {
   readonly #clock: Clock
-  #now = new Map<string, boolean>()
-  #before = new Map<string, boolean>()
+  #now: Uses = new Map()
+  #before: Uses = new Map()
   #sinceMs: number
 
   constructor(clock: Clock) {
@@ -19,29 +22,29 @@ export class RecentBallots {
   }
 
   promised(ballot: Ballot): void {
-    if (this.#find(ballot) === undefined) this.#now.set(nameOf(ballot), false)
+    if (this.#find(ballot) === undefined) this.#note(ballot, false)
   }
   accepted(ballot: Ballot): void {
     this.#find(ballot)
-    this.#now.set(nameOf(ballot), true)
+    this.#note(ballot, true)
   }
   /** Promised, and nothing was accepted under it. */
   isUnused(ballot: Ballot): boolean {
     return this.#find(ballot) === false
   }
 
-  #find(ballot: Ballot): boolean | undefined {
+  #find({ micros, node }: Ballot): boolean | undefined {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#sinceMs >= REMEMBERED_MS) {
       this.#before = nowMs - this.#sinceMs < 2 * REMEMBERED_MS ? this.#now : new Map()
       this.#now = new Map()
       this.#sinceMs = nowMs
     }
-    const name = nameOf(ballot)
-    return this.#now.get(name) ?? this.#before.get(name)
+    return this.#now.get(node)?.get(micros) ?? this.#before.get(node)?.get(micros)
   }
-}
 
-function nameOf({ micros, node }: Ballot): string {
-  return `${micros} ${node}`
+  #note({ micros, node }: Ballot, isUsed: boolean): void {
+    const ofNode = this.#now.get(node) ?? new Map<number, boolean>()
+    this.#now.set(node, ofNode.set(micros, isUsed))
+  }
 }

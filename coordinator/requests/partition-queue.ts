@@ -1,18 +1,31 @@
 // Work on partitions, one after the other for each, in order of arrival; different partitions do not wait for each other.
+import { type Maybe, isPromise } from "../../runtime/pure.ts"
 
 export class PartitionQueue {
   /** The end of the queue of each partition that is being worked on. */
   readonly #ends = new Map<string, Promise<void>>()
 
-  /** Settles as `work` does. */
-  run<T>(table: number, key: Buffer, work: () => Promise<T>): Promise<T> {
-    const name = `${table} ${key.toString("latin1")}`
-    const before = this.#ends.get(name) ?? Promise.resolve()
-    const running = before.then(work)
-    const end = running.then(() => undefined, () => undefined).then(() => {
+  /**
+   * Settles as `work` does. With nobody before it `work` begins at once, and costs no promise unless it makes one.
+   * REQUIRES: `work` does not queue more work of its own partition.
+   */
+  run<T>(table: number, key: Buffer, work: () => Promise<T>): Promise<T>
+  run<T>(table: number, key: Buffer, work: () => Maybe<T>): Maybe<T>
+  run<T>(table: number, key: Buffer, work: () => Maybe<T>): Maybe<T> {
+    const known = this.#ends.size === 0 ? null : nameOf(table, key)
+    const before = known === null ? undefined : this.#ends.get(known)
+    const running = before === undefined ? work() : before.then(work)
+    if (!isPromise(running)) return running
+    const name = known ?? nameOf(table, key)
+    const leave = (): void => {
       if (this.#ends.get(name) === end) this.#ends.delete(name)
-    })
+    }
+    const end = running.then(leave, leave)
     this.#ends.set(name, end)
     return running
   }
+}
+
+function nameOf(table: number, key: Buffer): string {
+  return `${table} ${key.toString("latin1")}`
 }
