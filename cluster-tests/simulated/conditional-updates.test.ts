@@ -190,3 +190,16 @@ test("the statements of a BATCH message, conditional or reading first, each with
   const elsewhere = { ...insert("1", "x"), values: values("other", "1", "x") }
   await expect(cluster.wait(client.batch("LOGGED", [insert("9", "x"), elsewhere]))).rejects.toMatchObject({ message: "Batch with conditions cannot span multiple partitions" })
 })
+
+test("clients that race on a sound cluster are all told who has won", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3), inMemory: true })
+  const { clock, hub, random } = cluster.simulation
+  hub.conditions = { ...hub.conditions, delayMaxMs: 5 }
+  for (let race = 0; race < 60; race++) {
+    const answers = await cluster.wait(Promise.all([1, 2, 3].map(async (node) => {
+      await clock.sleep(random.float() * 20)
+      return cluster.client(node).query(`INSERT INTO ks.t (k, c, v) VALUES ('k${race}', 1, 'v') IF NOT EXISTS`)
+    })))
+    expect(answers.filter(({ rows }) => rows[0]?.[0]?.[0] === 1)).toHaveLength(1)
+  }
+})

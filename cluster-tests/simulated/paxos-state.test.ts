@@ -33,7 +33,9 @@ test("promises, acceptances and commits in any order", async () => {
     let state = NO_STATE
     for (const [kind, micros] of given) {
       const ballot = { micros, node: 1 }
-      const proposal: Proposal = { ballot, epoch: 5, update: insert(key.toString(), 1, `v${micros}`, micros) }
+      // Earlier builds stored none.
+      const lineage = micros % 2 === 0 ? [micros, 0] : []
+      const proposal: Proposal = { ballot, lineage, epoch: 5, update: insert(key.toString(), 1, `v${micros}`, micros) }
       if (kind === "commit") {
         state = committed(state, proposal)
         store.apply(commitMutation(schema, table, key, proposal, NOW_SECONDS), "replica", null)

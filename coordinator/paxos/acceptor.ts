@@ -7,6 +7,7 @@
 // 3. Commit: what a quorum accepted, remembered so that replicas that missed it can be told. Nothing is asked here: the commit
 //    is a mutation that changes the state's row (paxos-table.ts).
 import { type Ballot, equalBallots, isAfter } from "./ballot.ts"
+import { type Lineage, lineageAfter } from "./lineage.ts"
 
 export interface Proposal {
   readonly ballot: Ballot
@@ -14,6 +15,7 @@ export interface Proposal {
   readonly epoch: number
   /** A mutation of the partition; empty: nothing changes. */
   readonly update: Buffer
+  readonly lineage: Lineage
 }
 
 export interface AcceptorState {
@@ -42,6 +44,11 @@ export interface ProposeAnswer {
 }
 
 export const NO_STATE: AcceptorState = { promised: null, accepted: null, committed: null, settled: null }
+
+/** A new proposal. `committed`: what was decided last. */
+export function proposalAfter(committed: Proposal | null, ballot: Ballot, epoch: number, update: Buffer): Proposal {
+  return { ballot, epoch, update, lineage: update.length === 0 ? [] : lineageAfter(ballot.micros, committed?.lineage ?? null) }
+}
 
 /** `state` is the same object when nothing is to be kept. */
 export function prepare(state: AcceptorState, ballot: Ballot): { readonly state: AcceptorState; readonly answer: PrepareAnswer } {

@@ -1,49 +1,56 @@
 // What one conditional update has proposed without learning its fate.
 //
 // A proposal that some acceptors took, but no quorum that is known, may be finished by whoever comes next. So before the update
-// is tried again, the next round's promises say what became of it:
+// is tried again, the last commit that the next round's promises tell of says what became of it (lineage.ts):
 //
-//   the last commit is ours                        applied, and nothing more to do
-//   the last commit is older than our first        not decided so far. This round finds out for good: whatever is decided under
-//                                                  its ballot voids the rest
-//   the last commit is somebody else's, and later  nobody knows: ours may have been decided before it
-//
-// A proposal keeps its bytes, whoever finishes it, and no two have the same: their cells have the first ballot's microseconds.
+//   its lineage names ours                      applied, and nothing more to do
+//   it is older than our first                  not decided so far. This round finds out for good: whatever is decided under its
+//                                               ballot voids the rest
+//   its lineage reaches back behind our first   ours from before it were not decided, and never will be
+//   its lineage is too short                    nobody knows: ours may have been decided before it
 import type { Proposal } from "./acceptor.ts"
-import { type Ballot, isAfter } from "./ballot.ts"
+import { isAfter } from "./ballot.ts"
 
-export type Fate = "none open" | "applied" | "not decided" | "overtaken"
+/** A proposal: that one is applied. */
+export type Fate = Proposal | "not decided" | "overtaken"
 
 export class OwnProposals {
-  readonly #open: Buffer[] = []
-  #first: Ballot | null = null
+  /** Oldest first. */
+  #open: Proposal[] = []
   /** Acceptors that are known to have taken the last one. */
   accepted = 0
 
   get areOpen(): boolean {
-    return this.#first !== null
+    return this.#open.length > 0
   }
 
-  add({ ballot, update }: Proposal, accepted: number): void {
-    this.#open.push(update)
-    this.#first ??= ballot
+  add(proposal: Proposal, accepted: number): void {
+    this.#open.push(proposal)
     this.accepted = accepted
   }
 
-  has(proposal: Proposal): boolean {
-    return this.#open.some((update) => update.equals(proposal.update))
+  /** A proposal keeps its lineage, whoever finishes it. */
+  has({ lineage }: Proposal): boolean {
+    return this.#open.some(({ ballot }) => ballot.micros === lineage[0])
   }
 
-  /** `committed`: the last commit that a quorum of promises told of. */
+  /** `committed`: the last commit that a quorum of promises told of. Proposals that it makes void are forgotten. */
   fate(committed: Proposal | null): Fate {
-    if (this.#first === null) return "none open"
-    if (committed !== null && this.has(committed)) return "applied"
-    return committed !== null && isAfter(committed.ballot, this.#first) ? "overtaken" : "not decided"
+    const [first] = this.#open
+    if (first === undefined || committed === null) return "not decided"
+    if (this.has(committed)) return committed
+    const applied = this.#open.find(({ ballot }) => committed.lineage.includes(ballot.micros))
+    if (applied !== undefined) return applied
+    if (!isAfter(committed.ballot, first.ballot)) return "not decided"
+    // A TRUNCATE, or other owners, may have begun the lineage anew. Both take a new epoch.
+    const isComplete = committed.epoch <= first.epoch && committed.lineage.some((name) => name < first.ballot.micros)
+    if (!isComplete) return "overtaken"
+    this.#open = this.#open.filter(({ ballot }) => isAfter(ballot, committed.ballot))
+    return "not decided"
   }
 
   /** Something else was decided in a round that found them not decided. */
   areVoid(): void {
-    this.#open.length = 0
-    this.#first = null
+    this.#open = []
   }
 }

@@ -6,7 +6,7 @@ import { readAccept, readContent, readHead, readPromise, writeAccept, writeConte
 
 const ballot = fc.record({ micros: fc.integer({ min: 0, max: 2 ** 52 }), node: fc.integer({ min: 0, max: 0xffffffff }) })
 const bytes = fc.uint8Array({ maxLength: 50 }).map((array) => Buffer.from(array))
-const proposal = fc.record({ ballot, epoch: fc.nat(), update: bytes })
+const proposal = fc.record({ ballot, epoch: fc.nat(), update: bytes, lineage: fc.array(fc.integer({ min: 0, max: 2 ** 52 })) })
 
 /** What `read` makes of what `write` wrote; every cut of it is refused. */
 function roundTrip<T>(write: (out: ByteWriter) => void, read: (reader: ByteReader) => T): T {

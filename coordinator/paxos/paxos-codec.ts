@@ -1,13 +1,14 @@
 // Payloads of the Paxos verbs. Big-endian.
 //
 //   paxosPrepare   u32 requiredEpoch, u32 table, ballot, u16 keySize, key
-//   paxosPropose   u32 requiredEpoch, u32 table, ballot, u16 keySize, key, u32 epoch, u32 updateSize, update
+//   paxosPropose   u32 requiredEpoch, u32 table, ballot, u16 keySize, key, content
 //   paxosPromise   u8 promised, ballot?, proposal? (accepted), proposal? (committed)
 //   paxosAccept    u8 outcome (0 refused, 1 accepted, 2 refused, but perhaps accepted before), ballot?
 //   paxosFailed    u16 code (failure.ts)
 //
 //   ballot         i64 microseconds, u32 node
-//   proposal       ballot, u32 epoch, u32 updateSize, update
+//   proposal       ballot, content
+//   content        u32 epoch, u32 updateSize, update, u8 names, lineage (lineage.ts)
 //   x?             u8 1 and x, or u8 0
 //
 // Versions: the transport's handshake fixes them. 1: this one.
@@ -16,6 +17,7 @@ import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { PrepareAnswer, Proposal, ProposeAnswer } from "./acceptor.ts"
 import { type Ballot, readBallot, writeBallot } from "./ballot.ts"
+import { readLineage, writeLineage } from "./lineage.ts"
 
 export interface PaxosHead {
   readonly requiredEpoch: number
@@ -44,11 +46,14 @@ export function writeContent(proposal: Proposal, out: ByteWriter): void {
   out.uint32(proposal.epoch)
   out.uint32(proposal.update.length)
   out.bytes(proposal.update)
+  out.uint8(proposal.lineage.length)
+  writeLineage(proposal.lineage, out)
 }
 
 export function readContent(ballot: Ballot, reader: ByteReader): Proposal {
   const epoch = reader.uint32("epoch")
-  return { ballot, epoch, update: Buffer.from(reader.bytes(reader.uint32("update size"), "update")) }
+  const update = Buffer.from(reader.bytes(reader.uint32("update size"), "update"))
+  return { ballot, epoch, update, lineage: readLineage(reader, reader.uint8("names")) }
 }
 
 function writeOptional<T>(value: T | null, write: (value: T, out: ByteWriter) => void, out: ByteWriter): void {

@@ -49,7 +49,7 @@ import type { RequestTable } from "../requests/request-table.ts"
 import { checkDerivedKeys } from "../views/key-limits.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
-import type { Proposal } from "./acceptor.ts"
+import { type Proposal, proposalAfter } from "./acceptor.ts"
 import { type Ballot, ballotText, isAfter } from "./ballot.ts"
 import { readAccept, readPromise, writeContent, writeHead } from "./paxos-codec.ts"
 import { OwnProposals } from "./own-proposals.ts"
@@ -209,7 +209,7 @@ export class PaxosProposer {
         attempt.newest = update
         return null
       }
-      const decided = { ballot, epoch, update }
+      const decided = proposalAfter(committed, ballot, epoch, update)
       if (update.length === 0) return decided
       // From here on it may be applied, whatever fails.
       attempt.required = 1
@@ -225,6 +225,7 @@ export class PaxosProposer {
   /** Rounds until one is decided. */
   async #rounds(attempt: Attempt): Promise<Proposal> {
     const { clock, random, timeouts } = this.#deps
+    let hasDoubted = false
     for (;;) {
       const participants = participantsOf(this.#view, attempt)
       attempt.required = participants.required
@@ -237,9 +238,12 @@ export class PaxosProposer {
         attempt.newest = effect.newest
         continue
       }
-      // The time for finding out begins with the first doubt.
-      if (effect.kind === "uncertain" && !attempt.own.areOpen) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
-      if (effect.kind === "uncertain") attempt.own.add(effect.proposal, effect.accepted)
+      if (effect.kind === "uncertain") {
+        // The time for finding out begins with the first doubt.
+        if (!hasDoubted) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
+        hasDoubted = true
+        attempt.own.add(effect.proposal, effect.accepted)
+      }
       attempt.newest = effect.newest
       attempt.contentions++
       attempt.trace?.event("Some replicas have already promised a higher ballot than ours; retrying")
@@ -285,11 +289,9 @@ export class PaxosProposer {
   async #prepare(attempt: Attempt, round: ProposerRound): Promise<Effect> {
     attempt.trace?.event(`Preparing ${ballotText(round.ballot)}`)
     const effect = await this.#ask(attempt, round, this.#prepareQuestion(attempt, round))
-    const { committed } = round
-    const fate = attempt.own.fate(committed)
-    if (fate === "applied") return { kind: "decided", proposal: committed as Proposal }
+    const fate = attempt.own.fate(round.committed)
     if (fate === "overtaken") throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
-    return effect
+    return fate === "not decided" ? effect : { kind: "decided", proposal: fate }
   }
 
   /** A proposal that an earlier round left behind is decided: one of this attempt, or somebody else's. */

@@ -4,10 +4,11 @@
 // Each cell has its ballot's microseconds as timestamp, so that reconciliation keeps the latest promise, the latest accepted
 // proposal and the latest commit, in whatever order they are written; a commit's tombstones remove proposals up to it. So a
 // commit needs no read: it is one mutation with the user's update and this row's, applied as any write and kept as any hint.
+// The blob of a proposal is its mutation, which says its own size, and behind it its lineage.
 // Rows expire when nobody has touched the partition for a while, as in Cassandra.
 import { MutationWriter } from "../../data/mutation.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
-import { ByteReader } from "../../data/bytes.ts"
+import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { isLiveCell } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
 import { decodeRow, encodeClustering } from "../../data/row-format.ts"
@@ -19,6 +20,7 @@ import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
 import type { AcceptorState, Proposal } from "./acceptor.ts"
 import { type Ballot, ballotOfUuid, ballotUuid, laterBallot } from "./ballot.ts"
+import { NAME_BYTES, readLineage, writeLineage } from "./lineage.ts"
 
 const MIN_TTL_SECONDS = 3 * 3600
 
@@ -91,9 +93,12 @@ class StateSink implements RowSink {
   }
   #proposal(ballotName: string, updateName: string, epochName: string): Proposal | null {
     const ballot = this.#ballot(ballotName)
-    const update = this.#value(updateName)
+    const blob = this.#value(updateName)
     const epoch = this.#value(epochName)
-    return ballot === null || update === null || epoch === null ? null : { ballot, update, epoch: epoch.readInt32BE(0) }
+    if (ballot === null || blob === null || epoch === null) return null
+    const reader = new ByteReader(blob)
+    const update = reader.bytes(blob.length === 0 ? 0 : blob.readUInt32BE(0), "update")
+    return { ballot, update, epoch: epoch.readInt32BE(0), lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
   }
   #ballot(name: string): Ballot | null {
     const value = this.#value(name)
@@ -131,11 +136,14 @@ class PaxosRow {
     })
   }
 
-  setProposal({ ballot, update, epoch }: Proposal, ballotName: string, updateName: string, epochName: string): void {
+  setProposal({ ballot, update, epoch, lineage }: Proposal, ballotName: string, updateName: string, epochName: string): void {
     const version = Buffer.allocUnsafe(4)
     version.writeInt32BE(epoch)
     this.set(ballotName, ballotUuid(ballot))
-    this.set(updateName, update)
+    const blob = new ByteWriter(update.length + NAME_BYTES * lineage.length)
+    blob.bytes(update)
+    writeLineage(lineage, blob)
+    this.set(updateName, blob.view())
     this.set(epochName, version)
   }
 

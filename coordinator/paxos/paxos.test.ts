@@ -12,7 +12,7 @@ import { OwnProposals } from "./own-proposals.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 
 const value = (text: string): Buffer => Buffer.from(text)
-const proposal = (micros: number, node: number, text: string): Proposal => ({ ballot: { micros, node }, epoch: 1, update: value(text) })
+const proposal = (micros: number, node: number, text: string): Proposal => ({ ballot: { micros, node }, epoch: 1, update: value(text), lineage: [micros, 0] })
 
 /** What the mutation of a commit makes of the state's row: cluster-tests/simulated/paxos-state.test.ts compares the two. */
 function commit(state: AcceptorState, proposal: Proposal): AcceptorState {
@@ -79,7 +79,7 @@ describe("a proposer", () => {
   test("finishes what another left accepted", () => {
     const at = round()
     at.prepared(1, { ...free, accepted: proposal(5, 2, "theirs") })
-    expect(at.prepared(2, free)).toEqual({ kind: "propose", proposal: { ...proposal(10, 1, "theirs") } })
+    expect(at.prepared(2, free)).toEqual({ kind: "propose", proposal: { ...proposal(10, 1, "theirs"), lineage: [5, 0] } })
     at.proposed(1, yes)
     expect(at.proposed(3, yes)).toMatchObject({ kind: "finished", proposal: { update: value("theirs") } })
   })
@@ -243,8 +243,10 @@ class World {
         if (round === null || round.ballot.micros !== packet.ballot.micros) return
         const effect = packet.kind === "promise" ? round.prepared(packet.from, packet.answer) : round.proposed(packet.from, packet.answer)
         if (effect === null) return
-        const fate = packet.kind === "promise" ? own.fate(round.committed) : "none open"
-        if (fate === "applied" || fate === "overtaken") this.#tell(packet.to, fate === "applied" ? this.applied : null)
+        const fate = packet.kind === "promise" ? own.fate(round.committed) : "not decided"
+        // Lineages are longer than these histories: who asks is always told.
+        expect(fate).not.toBe("overtaken")
+        if (fate !== "not decided") this.#tell(packet.to, this.applied)
         else this.#run(packet.to, effect)
       }
     }

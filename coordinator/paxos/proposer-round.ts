@@ -12,7 +12,7 @@
 // 3. A proposal of our own that some may have accepted, but no quorum that is known, is uncertain: another proposer may finish
 //    it. One that nobody accepted never will be.
 import { type Ballot, isAfter, laterBallot } from "./ballot.ts"
-import type { PrepareAnswer, Proposal, ProposeAnswer } from "./acceptor.ts"
+import { type PrepareAnswer, type Proposal, type ProposeAnswer, proposalAfter } from "./acceptor.ts"
 
 export type Effect =
   /** Tell these nodes the commit, then ask for promises again. */
@@ -68,7 +68,7 @@ export class ProposerRound {
 
   /** Our own proposal. REQUIRES: the round is ready. */
   propose(update: Buffer, epoch: number): Effect {
-    return this.#propose({ ballot: this.ballot, epoch, update }, "proposing")
+    return this.#propose(proposalAfter(this.#committed, this.ballot, epoch, update), "proposing")
   }
 
   proposed(from: number, answer: ProposeAnswer): Effect | null {

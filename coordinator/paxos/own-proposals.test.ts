@@ -1,0 +1,26 @@
+import { expect, test } from "vitest"
+import { Buffer } from "../../runtime/pure.ts"
+import { type Proposal, proposalAfter } from "./acceptor.ts"
+import { OwnProposals } from "./own-proposals.ts"
+
+const after = (last: Proposal | null, micros: number, epoch = 1): Proposal => proposalAfter(last, { micros, node: 1 }, epoch, Buffer.from("x"))
+const BEFORE = after(null, 5)
+const OURS = after(BEFORE, 10)
+
+function followed(first: Proposal, count: number): Proposal {
+  return count === 0 ? first : after(followed(first, count - 1), 100 + count)
+}
+
+test.each([
+  ["an older commit", BEFORE, "not decided", true],
+  ["others behind ours", followed(OURS, 31), OURS, true],
+  ["others in its place", followed(BEFORE, 31), "not decided", false],
+  ["another in its place, an hour later", after(BEFORE, 3_600_000_000), "not decided", false],
+  ["too many others", followed(OURS, 32), "overtaken", true],
+  ["the first update after a TRUNCATE", after(null, 20, 2), "overtaken", true],
+  ["a commit of an earlier build", { ...after(OURS, 20), lineage: [] }, "overtaken", true],
+])("the fate of a proposal, seeing %s", (_name, committed, fate, isOpen) => {
+  const own = new OwnProposals()
+  own.add(OURS, 1)
+  expect([own.fate(committed), own.areOpen]).toEqual([fate, isOpen])
+})
