@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // The first file that runs, in plain JavaScript, so that an older Node.js gets one clear sentence and not a syntax error.
 import * as module from "node:module"
+import { fileURLToPath, pathToFileURL } from "node:url"
 
 const major = Number(process.versions.node.split(".")[0])
 if (major < 24) {
@@ -9,5 +10,16 @@ if (major < 24) {
 }
 // The compiled form of every module is kept on disk: the second start loads in half the time.
 module.enableCompileCache()
-const { main } = await import("./main.ts")
+const { main } = await loadMain()
 await main(process.argv)
+
+/** Commands whose start counts run from a bundle of the modules (docs/decisions/0060-bundle.md). */
+async function loadMain() {
+  const isBundled = ["start", "node", "nodetool"].includes(process.argv[2]) && process.env.BELVEDERE_BUNDLE !== "off"
+  if (!isBundled) return import("./main.ts")
+  const beside = (path) => fileURLToPath(new URL(path, import.meta.url))
+  const built = beside("../bundle/main.mjs")
+  if (process.getBuiltinModule("node:fs").existsSync(built)) return import(pathToFileURL(built).href)
+  const { cachedBundle } = await import("./bundle/cached-bundle.ts")
+  return import(pathToFileURL(await cachedBundle(beside("./main.ts"), beside("../node_modules/.cache/belvedere-bundle"))).href)
+}

@@ -23,7 +23,8 @@
 // A port and not a socket file, because the path of a socket file has at most about a hundred letters.
 import { randomUUID, timingSafeEqual } from "node:crypto"
 import { rmSync, writeFileSync } from "node:fs"
-import { type IncomingMessage, type ServerResponse, createServer } from "node:http"
+import type { IncomingMessage, ServerResponse } from "node:http"
+import { createServer } from "../runtime/real/http.ts"
 import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
 import { FaultWordsError } from "./faults/fault-words.ts"

@@ -100,6 +100,8 @@ export class Session {
   }
 
   async #same([one, other]: readonly [Request, Request]): Promise<string | null> {
+    // A view that still follows the last write would change between the two.
+    if (/\bFROM w\d/.test(one.text)) await this.#server.settle()
     const now = this.#server.nowSeconds()
     const [left, right] = [await this.#rows(one, now), await this.#rows(other, now)]
     if (typeof left === "string" && typeof right === "string") return left

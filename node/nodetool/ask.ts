@@ -1,5 +1,5 @@
 // How nodetool asks a node: one request to its admin port, and what the tool ends with when the node refuses.
-import { request } from "node:http"
+import { request } from "../../runtime/real/http.ts"
 
 export interface Target {
   readonly host: string

@@ -8,11 +8,11 @@
 //
 // Frames: network-frame.ts. Handshake: network-handshake.ts. Faults for tests: link-faults.ts.
 // Who may be a node: cluster-secret.ts, and certificates. Without either the addresses belong on a private network.
-import { createServer } from "node:http"
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http"
 import { createServer as createTlsServer } from "node:https"
 import { WebSocketServer } from "ws"
 import type { WebSocket } from "ws"
+import { createServer } from "./http.ts"
 import type { Clock } from "../clock.ts"
 import type { Lane, Member, NetworkHandlers, NodeId, NodeNetwork, PeerAddress } from "../network.ts"
 import { LANE } from "../network.ts"
