@@ -124,11 +124,34 @@ export interface ViewDescriptor {
   readonly computed?: readonly ComputedColumn[]
   /** Absent: it selects columns of its base table under their own names. */
   readonly written?: WrittenView
+  /** Of a view with JOIN. Its own rows are those of the left side. */
+  readonly join?: ViewJoin
+  /** Of the hidden view that holds the right side of a join: the view with the join. Operators see it, clients do not. */
+  readonly partOf?: TableId
   /** Key columns of the view where values that are equal may have other bytes and the base tells its rows apart otherwise than a
    * table with the view's key would. Absent: there are none, or the view is from a release that did not see to it. */
   readonly equalForms?: ViewEqualForms
   /** Of a view with GROUP BY. Its rows are those of the base that count, and readers see what is computed of each group of them. Absent: readers see the rows. */
   readonly groups?: ViewGroups
+}
+
+export type JoinSide = "left" | "right"
+
+export interface ViewJoin {
+  /** LEFT JOIN. */
+  readonly isOuter: boolean
+  /** The table behind JOIN. */
+  readonly rightTable: TableId
+  /** Has its rows by the joined columns: that table itself, or a hidden view of it. */
+  readonly right: TableId
+  /** Both tables and ON, as CQL text. */
+  readonly clause: string
+  /** What readers see, as a table has it. Ids are indexes. */
+  readonly columns: readonly ColumnDescriptor[]
+  /** For each of these that is not computed, in their order: the column of a side that holds it. */
+  readonly origins: readonly { readonly shown: ColumnId; readonly side: JoinSide; readonly stored: ColumnId }[]
+  /** As in ViewEqualForms. */
+  readonly apart: readonly ColumnId[]
 }
 
 /** A definition as it was given, before it was resolved to the base table. */

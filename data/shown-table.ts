@@ -1,4 +1,5 @@
-// A table as readers see it: the groups of a view with GROUP BY in place of the rows that they are computed from.
+// A table as readers see it: the groups of a view with GROUP BY in place of the rows that they are computed from,
+// and the joined rows of a view with JOIN in place of its left side.
 import { resolveTable } from "./resolve-schema.ts"
 import type { TableSchema } from "./schema.ts"
 
@@ -7,13 +8,19 @@ const shownTables = new WeakMap<TableSchema, TableSchema>()
 /** The table itself unless it is such a view. */
 export function shownTable(table: TableSchema): TableSchema {
   const { descriptor, view } = table
-  if (view?.groups === undefined) return table
+  const columns = (view?.groups ?? view?.join)?.columns
+  if (view === null || columns === undefined) return table
   let shown = shownTables.get(table)
   if (shown === undefined) {
-    const { columns } = view.groups
     const { equalForms: _, ...plain } = view
-    shown = resolveTable({ ...descriptor, columns, nextColumnId: columns.length, view: plain })
+    const forms = view.join === undefined ? {} : { equalForms: { joined: [], apart: view.join.apart } }
+    shown = resolveTable({ ...descriptor, columns, nextColumnId: columns.length, view: { ...plain, ...forms } })
     shownTables.set(table, shown)
   }
   return shown
+}
+
+/** Clients neither see nor name the view that holds the right side of a join. */
+export function isHiddenView({ view }: Pick<TableSchema, "view">): boolean {
+  return view?.partOf !== undefined
 }

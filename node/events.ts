@@ -3,6 +3,7 @@ import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import type { SchemaEvent, TopologyEvent } from "../cql/request.ts"
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../data/schema.ts"
 import { typeName } from "../data/types/type-name.ts"
+import { isHiddenView } from "../data/shown-table.ts"
 
 export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
   if (before.schema === after.schema) return []
@@ -63,7 +64,8 @@ function functionDifferences(target: "FUNCTION" | "AGGREGATE", keyspace: string,
 /** A table's definition without what changes by itself: epochs. */
 function definitions(keyspace: KeyspaceSchema | undefined): Map<string, unknown> {
   const tables = keyspace?.tables ?? new Map<string, never>()
-  return new Map([...tables].map(([name, table]) => [name, { ...table.descriptor, epoch: 0, truncationEpoch: 0 }]))
+  const shown = [...tables].filter(([, table]) => !isHiddenView(table))
+  return new Map(shown.map(([name, table]) => [name, { ...table.descriptor, epoch: 0, truncationEpoch: 0 }]))
 }
 
 export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {

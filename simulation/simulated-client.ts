@@ -26,6 +26,7 @@ export interface ClientOptions {
   readonly pagingState?: Buffer | null
   readonly traced?: boolean
   readonly timestamp?: number
+  readonly nowSeconds?: number
   readonly resultMetadataId?: string | null
   readonly skipMetadata?: boolean
 }
@@ -83,7 +84,7 @@ function queryOptions(options: ClientOptions): QueryOptions {
   return {
     consistency: options.consistency ?? CONSISTENCY.quorum, serialConsistency: options.serialConsistency ?? CONSISTENCY.serial, values: boundValues(options.values ?? []), skipMetadata: options.skipMetadata ?? false,
     pageSize: options.pageSize ?? 0, pagingState: options.pagingState ?? null, hasTimestamp: options.timestamp !== undefined,
-    timestampHigh: Math.floor((options.timestamp ?? 0) / 2 ** 32), timestampLow: (options.timestamp ?? 0) >>> 0, keyspace: null, nowSeconds: -1,
+    timestampHigh: Math.floor((options.timestamp ?? 0) / 2 ** 32), timestampLow: (options.timestamp ?? 0) >>> 0, keyspace: null, nowSeconds: options.nowSeconds ?? -1,
   }
 }
 

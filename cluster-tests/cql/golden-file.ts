@@ -14,7 +14,7 @@
 //    lines of all follow one another.
 // 3. A file that starts with `cluster nodes=3 rf=3` runs on such a cluster only; the others run wherever they can. With `logins` behind it
 //    clients log in there, and may do what they were granted.
-// 4. A file that starts with `extensions` has views that Cassandra refuses, and is not asked of it.
+// 4. A file that starts with `extensions`, alone or behind `cluster`, has views that Cassandra refuses, and is not asked of it.
 import { readFileSync, readdirSync, writeFileSync } from "node:fs"
 
 export interface GoldenCase {
@@ -55,7 +55,7 @@ function readGoldenFile(name: string): GoldenFile {
   }
   const first = cases[0]
   const cluster = first?.command === "cluster" ? { nodes: numberOf(first, "nodes", 1), replicationFactor: numberOf(first, "rf", 1), logins: first.arguments.has("logins") } : null
-  return { name, url, cases, cluster, hasViewExtensions: first?.command === "extensions" }
+  return { name, url, cases, cluster, hasViewExtensions: first?.head.split(" ").includes("extensions") === true }
 }
 
 function parseCase(block: string, file: string, firstLine: number): GoldenCase {

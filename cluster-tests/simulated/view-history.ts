@@ -21,6 +21,7 @@ import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { type BaseRow, readBase, readView, recompute } from "./view-oracle.ts"
+import { runNemesis } from "./view-nemesis.ts"
 
 /** Shapes that CQL allows, and those that only the engine does so far. */
 export const SHAPES: readonly ViewDefinition[] = [
@@ -254,42 +255,9 @@ export class ViewHistory {
     await this.cluster.startSchema(schemaOf(views, this.#environment.replication, this.#options.keyType))
   }
 
-  async #nemesis(random: Random): Promise<void> {
-    const { cluster } = this
-    const { clock, hub } = cluster.simulation
-    const { usual } = this.#environment
-    while (!this.#isOver) {
-      await clock.sleep(random.float() * 1500)
-      const node = this.#nodes[random.below(this.#nodes.length)] as number
-      const kind = random.below(random.below(4) === 0 ? 10 : 9)
-      this.statements.push(`${Math.round(clock.monotonicMs())} fault ${kind} n${node}`)
-      if (kind === 0) cluster.partition([node], this.#nodes.filter((other) => other !== node))
-      else if (kind <= 2) cluster.heal()
-      else if (kind === 3) hub.conditions = { delayMinMs: 0.1, delayMaxMs: usual.delayMaxMs + random.below(2) * 300, dropRate: random.below(3) * 0.1, duplicateRate: random.below(3) * 0.15 }
-      else if (kind === 4) hub.conditions = usual
-      else if (kind === 5) this.#flush(node)
-      else if (kind === 9) this.#truncate(node)
-      else if (cluster.isRunning(node)) {
-        if (kind === 6) cluster.kill(node)
-        else cluster.powerLoss(node)
-        await clock.sleep(random.float() * 1500)
-        await cluster.startNode(node)
-      }
-    }
-    // Views that are still to be made need a majority.
-    cluster.heal()
-  }
-
-  #flush(node: number): void {
-    if (!this.cluster.isRunning(node)) return
-    // The process may die meanwhile.
-    void this.cluster.node(node).store.flush().catch(() => undefined)
-  }
-
-  #truncate(node: number): void {
-    if (!this.cluster.isRunning(node)) return
-    // Nobody waits for it: some node may be away.
-    void this.cluster.client(node).query("TRUNCATE k.base").catch(() => undefined)
+  #nemesis(random: Random): Promise<void> {
+    const note = (line: string): void => void this.statements.push(line)
+    return runNemesis(this.cluster, this.#environment, random, { isOver: () => this.#isOver, truncated: "k.base", note })
   }
 
   get #values() {

@@ -77,7 +77,7 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
-    `${INDENT}FROM ${tableName(base)}`,
+    `${INDENT}FROM ${view.view?.join?.clause ?? tableName(base)}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
     ...(groups === undefined ? [] : [`${INDENT}GROUP BY ${[...shown.partitionKey, ...shown.clustering].map(({ name }) => quoteIdentifier(name)).join(", ")}`]),
     `${INDENT}${primaryKeyText(shown)}`,

@@ -7,6 +7,7 @@ import { createIndexText } from "./create-text-indexes.ts"
 import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText, createViewText } from "./create-text-tables.ts"
 import { referencesUserType } from "../schema/types.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
 
 export interface SchemaElement {
   readonly keyspace: string
@@ -52,15 +53,15 @@ export function indexElement(table: TableSchema, index: IndexSchema): SchemaElem
   return { keyspace: table.keyspace, type: "index", name: quoteIdentifier(index.name), text: () => createIndexText(table, index) }
 }
 
-/** The table, its indexes and its views; a view alone. */
-export function tableElements(keyspace: KeyspaceSchema, table: TableSchema): SchemaElement[] {
+/** The table, its indexes and its views; a view alone. `views`: those to describe. */
+export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, views = table.views): SchemaElement[] {
   const indexes = byName(table.indexes).map((index) => indexElement(table, index))
-  return [tableElement(keyspace, table), ...indexes, ...viewsOn(table, table.views).map((each) => tableElement(keyspace, each))]
+  return [tableElement(keyspace, table), ...indexes, ...viewsOn(table, views).map((each) => tableElement(keyspace, each))]
 }
 
 /** Those of `views` that select from the table or view, each followed by those that select from it. */
 function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchema[] {
-  const direct = views.filter(({ view }) => (view?.written?.from ?? view?.baseTable) === id)
+  const direct = views.filter(({ view }) => !isHiddenView({ view }) && (view?.written?.from ?? view?.baseTable) === id)
   return byName(direct).flatMap((view) => [view, ...viewsOn(view, views)])
 }
 
@@ -68,14 +69,16 @@ export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
   return byName([...keyspace.tables.values()].filter((table) => table.view === null))
 }
 
-/** The keyspace, its types (each after those it is made of), functions and aggregates, and each table with its views. */
+/** The keyspace, its types (each after those it is made of), functions and aggregates, each table with its views, and the joins. */
 export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
+  const joins = [...keyspace.tables.values()].filter(({ view }) => view?.join !== undefined)
   return [
     keyspaceElement(keyspace),
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),
     ...byName(keyspace.functions).map((each) => functionElement(keyspace, each)),
     ...byName(keyspace.aggregates).map((each) => aggregateElement(keyspace, each)),
-    ...tablesOf(keyspace).flatMap((table) => tableElements(keyspace, table)),
+    ...tablesOf(keyspace).flatMap((table) => tableElements(keyspace, table, table.views.filter((view) => !joins.includes(view)))),
+    ...joins.map((view) => tableElement(keyspace, view)),
   ]
 }
 

@@ -16,6 +16,7 @@ import {
   type SchemaElement, aggregateElement, byName, functionElement, indexElement, keyspaceElement, keyspaceElements, tableElement, tableElements, tablesOf, typeElement,
 } from "./describe-elements.ts"
 import { resultMetadata } from "../statements/result-metadata.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
 
 const TEXT = nativeType("text")
 const LIST_COLUMNS = ["keyspace_name", "type", "name"].map((name) => column(name, TEXT))
@@ -113,7 +114,8 @@ type NamedTarget = Extract<DescribeTarget, { name: string }>
 
 /** The element, and the views of a table. */
 function named({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaElement[] {
-  const table = keyspace.tables.get(name)
+  const stored = keyspace.tables.get(name)
+  const table = stored !== undefined && isHiddenView(stored) ? undefined : stored
   switch (kind) {
     case "table":
       if (table === undefined || table.view !== null) throw new InvalidRequestError(`Table '${name}' not found in keyspace '${keyspace.name}'`)

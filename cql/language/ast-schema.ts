@@ -88,6 +88,18 @@ export interface DropTableStatement {
   readonly ifExists: boolean
 }
 
+/** Stands between table and column in the names of a join's ON, WHERE, PRIMARY KEY and CLUSTERING ORDER. No column has it in its name. */
+export const QUALIFIER_MARK = "\u0000"
+
+export interface JoinClause {
+  /** LEFT JOIN. */
+  readonly isOuter: boolean
+  readonly leftAlias: string | null
+  readonly table: TableName
+  readonly rightAlias: string | null
+  /** Columns that are to be equal. */
+  readonly on: readonly (readonly [string, string])[]
+}
 export interface CreateViewStatement {
   readonly kind: "createView"
   readonly view: TableName
@@ -95,6 +107,7 @@ export interface CreateViewStatement {
   /** Null: `*`. */
   readonly selectors: readonly Selector[] | null
   readonly baseTable: TableName
+  readonly join?: JoinClause
   readonly where: readonly Relation[]
   /** Empty: the view has a row for each row of its table. */
   readonly groupBy: readonly Selectable[]

@@ -5,19 +5,19 @@ import { parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-/** Behind WHERE: relations joined by AND. */
-export function parseWhere(stream: TokenStream): Relation[] {
-  const relations = [parseRelation(stream)]
-  while (stream.takeWord("and")) relations.push(parseRelation(stream))
+/** Behind WHERE: relations joined by AND. `parseName`: of the column that a relation begins with. */
+export function parseWhere(stream: TokenStream, parseName = parseColumn): Relation[] {
+  const relations = [parseRelation(stream, parseName)]
+  while (stream.takeWord("and")) relations.push(parseRelation(stream, parseName))
   return relations
 }
 
-function parseRelation(stream: TokenStream): Relation {
-  if (stream.isSymbol("(")) return parseParenthesised(stream)
+function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Relation {
+  if (stream.isSymbol("(")) return parseParenthesised(stream, parseName)
   if (stream.isWord("token")) return parseTokenRelation(stream)
   if (stream.isWord("expr") && stream.isSymbol("(", 1)) return parseCustomIndex(stream)
   const start = stream.at
-  const column = stream.identifier()
+  const column = parseName(stream)
   if (stream.takeSymbol("[")) {
     const key = parseTerm(stream)
     stream.expectSymbol("]")
@@ -55,12 +55,12 @@ function parseCustomIndex(stream: TokenStream): Relation {
 const parseColumn = (stream: TokenStream): string => stream.identifier()
 
 /** `(a, b) = ...`, `(a, b) IN ...`, or a relation in parentheses. */
-function parseParenthesised(stream: TokenStream): Relation {
+function parseParenthesised(stream: TokenStream, parseName: typeof parseColumn): Relation {
   const isColumns = stream.isIdentifier(1) && (stream.isSymbol(",", 2) || stream.isSymbol(")", 2))
   stream.next()
   if (!isColumns) {
     stream.enter()
-    const relation = parseRelation(stream)
+    const relation = parseRelation(stream, parseName)
     stream.leave()
     stream.expectSymbol(")")
     return relation

@@ -1,8 +1,10 @@
 // CREATE, ALTER and DROP of keyspaces, tables and materialized views.
+import { SyntaxError } from "../errors.ts"
 import type {
   AlterKeyspaceStatement, AlterTableStatement, AlterViewStatement, ClusteringOrder, ColumnDefinition, ColumnMask, CreateKeyspaceStatement,
   CreateTableStatement, CreateViewStatement, PrimaryKeyDefinition, Property, TableAlteration,
 } from "./ast-schema.ts"
+import { parseFrom, parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties, parseProperty } from "./parse-properties.ts"
 import { parseWhere } from "./parse-relations.ts"
@@ -68,14 +70,14 @@ function parseMask(stream: TokenStream): ColumnMask {
 }
 
 /** Behind PRIMARY KEY: `(a, b)` or `((a, b), c)`. */
-function parsePrimaryKey(stream: TokenStream): PrimaryKeyDefinition {
+function parsePrimaryKey(stream: TokenStream, parseName = parseColumn): PrimaryKeyDefinition {
   stream.expectSymbol("(")
   let partitionKey: string[]
   if (stream.takeSymbol("(")) {
-    partitionKey = stream.list(parseColumn)
+    partitionKey = stream.list(parseName)
     stream.expectSymbol(")")
-  } else partitionKey = [stream.identifier()]
-  const clustering = stream.takeSymbol(",") ? stream.list(parseColumn) : []
+  } else partitionKey = [parseName(stream)]
+  const clustering = stream.takeSymbol(",") ? stream.list(parseName) : []
   stream.expectSymbol(")")
   return { partitionKey, clustering }
 }
@@ -87,25 +89,25 @@ interface TableProperties {
 }
 
 /** WITH, if it is there. */
-function parseTableProperties(stream: TokenStream): TableProperties {
+function parseTableProperties(stream: TokenStream, parseName = parseColumn): TableProperties {
   const clusteringOrder: ClusteringOrder[] = []
   const properties: Property[] = []
   let compactStorage = false
   if (!stream.takeWord("with")) return { clusteringOrder, compactStorage, properties }
   do {
     if (stream.takeWords("compact", "storage")) compactStorage = true
-    else if (stream.takeWords("clustering", "order")) clusteringOrder.push(...parseClusteringOrder(stream))
+    else if (stream.takeWords("clustering", "order")) clusteringOrder.push(...parseClusteringOrder(stream, parseName))
     else addProperty(properties, parseProperty(stream))
   } while (stream.takeWord("and"))
   return { clusteringOrder, compactStorage, properties }
 }
 
 /** Behind CLUSTERING ORDER. */
-function parseClusteringOrder(stream: TokenStream): ClusteringOrder[] {
+function parseClusteringOrder(stream: TokenStream, parseName: typeof parseColumn): ClusteringOrder[] {
   stream.expectWord("by")
   stream.expectSymbol("(")
   const order = stream.list((inner) => {
-    const column = inner.identifier()
+    const column = parseName(inner)
     if (inner.takeWord("asc")) return { column, descending: false }
     if (inner.takeWord("desc")) return { column, descending: true }
     throw inner.noAlternative()
@@ -175,20 +177,33 @@ export function parseRenames(stream: TokenStream): { from: string; to: string }[
 
 /** Behind CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
+  const start = stream.at
+  try {
+    return parseViewDefinition(stream)
+  } catch (error) {
+    throw error instanceof SyntaxError ? withAdvice(error, stream, start) : error
+  }
+}
+
+function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const ifNotExists = takeIfNotExists(stream)
   const view = parseTableName(stream)
   stream.expectWord("as")
   stream.expectWord("select")
   const selectors = parseSelectors(stream)
   stream.expectWord("from")
-  const baseTable = parseTableName(stream)
-  const where = stream.takeWord("where") ? parseWhere(stream) : []
+  const from = parseFrom(stream)
+  const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
+  const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const hasKey = groupBy.length === 0 || stream.isWord("primary")
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
-  const primaryKey = hasKey ? parsePrimaryKey(stream) : { partitionKey: [], clustering: [] }
-  return { kind: "createView", view, ifNotExists, selectors, baseTable, where, groupBy, primaryKey, ...parseTableProperties(stream) }
+  const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
+  const properties = parseTableProperties(stream, parseName)
+  // Here, so that whatever is left over gets advice too.
+  stream.expectEnd()
+  return { kind: "createView", view, ifNotExists, selectors, ...from, where, groupBy, primaryKey, ...properties }
 }
 
 /** Behind ALTER MATERIALIZED VIEW. */

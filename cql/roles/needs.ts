@@ -40,17 +40,19 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
     case "read": {
       const table = baseOf(plan.table, schema)
       const isReadable = READABLE_KEYSPACES.has(table.keyspace) || (table.keyspace === "system" && READABLE_TABLES.has(table.name))
-      return isReadable ? [] : [{ permission: "SELECT", table }]
+      const join = plan.table.view?.join
+      const tables = join === undefined ? [table] : [table, schema.tableById(join.rightTable) as TableSchema]
+      return isReadable ? [] : tables.map((each) => ({ permission: "SELECT", table: each }))
     }
     case "truncate":
       return [{ permission: "MODIFY", table: plan.table }]
     case "write":
-      return writeNeeds(plan)
+      return writeNeeds(plan, schema)
     case "batch":
-      return plan.statements.flatMap(writeNeeds)
+      return plan.statements.flatMap((each) => writeNeeds(each, schema))
     case "cas":
       assert(plan instanceof ConditionalPlan, "there is one kind of conditional plan")
-      return plan.statements.flatMap(writeNeeds)
+      return plan.statements.flatMap((each) => writeNeeds(each, schema))
     default:
       return []
   }
@@ -61,13 +63,14 @@ function baseOf(table: TableSchema, schema: Schema): TableSchema {
   return (table.view === null ? null : schema.tableById(table.view.baseTable)) ?? table
 }
 
-function writeNeeds(plan: WritePlan): TableNeed[] {
+function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {
   const { table } = plan
   const needs: TableNeed[] = [{ permission: "MODIFY", table }]
   // IF tells what is there; and views are written with what was.
   const isConditional = plan instanceof ModificationPlan && (plan.definition.conditions ?? null) !== null
   if (isConditional || table.views.length > 0) needs.push({ permission: "SELECT", table })
-  return [...needs, ...table.views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]
+  const views = table.views.map(({ id, view }) => schema.tableById(view?.partOf ?? id) as TableSchema)
+  return [...needs, ...views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]
 }
 
 /** All of the name, and what aggregates call. */

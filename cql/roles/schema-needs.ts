@@ -40,14 +40,17 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
       return table("DROP", statement.table.name)
     case "createIndex":
       return table("ALTER", statement.table.name)
-    case "createView":
-      return table("ALTER", baseTable(site.schema, keyspace, statement.baseTable.name) ?? statement.baseTable.name)
-    case "dropIndex":
-    case "alterView":
-    case "dropView": {
-      const base = statement.kind === "dropIndex" ? indexedTable(site.schema, keyspace, statement.index.name) : baseTable(site.schema, keyspace, statement.view.name)
+    case "createView": {
+      const from = statement.join === undefined ? [statement.baseTable] : [statement.baseTable, statement.join.table]
+      return from.flatMap(({ name }) => baseTables(site.schema, keyspace, name) ?? name).flatMap((name) => table("ALTER", name))
+    }
+    case "dropIndex": {
+      const base = indexedTable(site.schema, keyspace, statement.index.name)
       return base === null ? [] : table("ALTER", base)
     }
+    case "alterView":
+    case "dropView":
+      return (baseTables(site.schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name))
     case "createFunction":
       return functionNeeds(statement.function, statement.orReplace, statement.arguments.map(({ type }) => type), keyspace, site)
     case "createAggregate":
@@ -94,9 +97,10 @@ function indexedTable(schema: Schema, keyspace: string, index: string): string |
   return [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].find(({ indexes }) => indexes.some(({ name }) => name === index))?.name ?? null
 }
 
-function baseTable(schema: Schema, keyspace: string, view: string): string | null {
+/** Null: there is no such view. */
+function baseTables(schema: Schema, keyspace: string, view: string): string[] | null {
   const found = schema.table(keyspace, view)?.view ?? null
-  return found === null ? null : (schema.tableById(found.baseTable)?.name ?? null)
+  return found === null ? null : [found.baseTable, found.join?.rightTable ?? []].flat().flatMap((id) => schema.tableById(id)?.name ?? [])
 }
 
 type UserFunction = FunctionDescriptor | AggregateDescriptor

@@ -20,8 +20,8 @@ import { expandUserTypes, isCounter, resolveType } from "./types.ts"
 import { testType } from "../statements/value-compatibility.ts"
 import { hiddenName } from "./view-columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
-import { checkNoAlias, renamedInDefinition } from "../views/view-dependencies.ts"
-import { withMasksOf } from "../views/view-masks.ts"
+import { checkNoAlias, checkNotJoined, dependentViews, renamedInDefinition } from "../views/view-dependencies.ts"
+import { withJoinMasks, withMasksOf } from "../views/view-masks.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
@@ -47,7 +47,7 @@ export function alterTable(statement: AlterTableStatement, session: string | nul
     }
     if (table.view !== null) throw new InvalidRequestError("Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead")
     const next = altered(statement.alteration, { keyspace, table, views: viewsOf(keyspace, table), masks: { schema, keyspace: keyspaceName, functions } }, nowMicros)
-    return changed(withKeyspace(descriptor, withTables(keyspace, ...next)), "UPDATED", "TABLE", keyspaceName, name)
+    return changed(withKeyspace(descriptor, withJoinMasks(withTables(keyspace, ...next))), "UPDATED", "TABLE", keyspaceName, name)
   }
 }
 
@@ -168,7 +168,7 @@ function withViewColumn(table: TableDescriptor, column: ColumnDescriptor, view: 
   return { ...table, columns: [...table.columns, column], nextColumnId: table.nextColumnId + 1, view }
 }
 
-function dropColumns(alteration: Alteration<"drop">, { table, views, masks }: Alteree, nowMicros: number): TableDescriptor {
+function dropColumns(alteration: Alteration<"drop">, { keyspace, table, masks }: Alteree, nowMicros: number): TableDescriptor {
   const droppedAtMicros = alteration.usingTimestamp === null ? nowMicros : Number(alteration.usingTimestamp)
   if (!Number.isSafeInteger(droppedAtMicros)) throw new InvalidRequestError(`Invalid timestamp ${alteration.usingTimestamp ?? ""}`)
   const hasExtensions = masks.functions.hasViewExtensions === true
@@ -179,14 +179,14 @@ function dropColumns(alteration: Alteration<"drop">, { table, views, masks }: Al
       if (alteration.ifExists) continue
       throw new InvalidRequestError(`Column ${quoteIdentifier(name)} was not found in table '${table.keyspace}.${table.name}'`)
     }
-    checkDroppable(column, table, views, hasExtensions)
+    checkDroppable(column, table, keyspace, hasExtensions)
     const dropped: DroppedColumn = { id: column.id, name, type: expandUserTypes(column.type), kind: column.kind, droppedAtMicros }
     next = { ...next, columns: next.columns.filter(({ id }) => id !== column.id), droppedColumns: [...next.droppedColumns, dropped] }
   }
   return next
 }
 
-function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, views: readonly TableDescriptor[], hasViewExtensions: boolean): void {
+function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, keyspace: KeyspaceDescriptor, hasViewExtensions: boolean): void {
   const name = quoteIdentifier(column.name)
   if (table.compact === true && column.kind === "regular") throw new InvalidRequestError("Cannot drop columns from a COMPACT STORAGE table with clustering columns")
   if (isKey(column)) throw new InvalidRequestError(`Cannot drop PRIMARY KEY column ${name}`)
@@ -195,19 +195,14 @@ function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, views:
   }
   const indexes = dependentIndexes(table, column)
   if (indexes !== null) throw new InvalidRequestError(`Cannot drop column ${name} because it has dependent secondary indexes (${indexes})`)
-  const using = hasViewExtensions ? views.filter((view) => isUsedBy(view.view as ViewDescriptor, column)) : views
+  const using = dependentViews(keyspace, table, hasViewExtensions ? column : undefined)
   if (using.length > 0) {
     const which = hasViewExtensions ? ` that use it (${using.map((view) => view.name).join(", ")})` : ""
     throw new InvalidRequestError(`Cannot drop column ${name} on base table ${table.name} with materialized views${which}`)
   }
 }
 
-/** Selected, compared, or watched: a row may be in the view because of this column alone. */
-function isUsedBy({ selected, context, virtual }: ViewDescriptor, { id }: ColumnDescriptor): boolean {
-  return [selected, context, virtual].some((columns) => columns.some(({ base }) => base === id))
-}
-
-function renameColumns(alteration: Alteration<"rename">, { table, views }: Alteree): TableDescriptor[] {
+function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: Alteree): TableDescriptor[] {
   let tables: readonly TableDescriptor[] = [table, ...views]
   for (const { from, to } of alteration.columns) {
     const current = tables[0] as TableDescriptor
@@ -223,6 +218,7 @@ function renameColumns(alteration: Alteration<"rename">, { table, views }: Alter
       )
     }
     checkColumnName(to)
+    checkNotJoined(keyspace, table, from)
     checkNoAlias(views, to)
     const following = tables.filter(({ view }) => view?.written === undefined)
     tables = tables.map((each) => (following.includes(each) ? renamed(each, from, to) : renamedInDefinition(each, following, from, to)))
@@ -245,10 +241,10 @@ function renamedInView(view: ViewDescriptor, from: string, to: string): ViewDesc
   return { ...view, whereClause, groups }
 }
 
-function changeOptions(alteration: Alteration<"options">, { table, views }: Alteree): TableDescriptor {
+function changeOptions(alteration: Alteration<"options">, { keyspace, table }: Alteree): TableDescriptor {
   const options = alteredOptions(table.options, alteration.properties)
   if (table.columns.some(({ type }) => isCounter(type))) refuseTimeToLive(options)
-  if (views.length > 0 && options.gcGraceSeconds === 0) {
+  if (dependentViews(keyspace, table).length > 0 && options.gcGraceSeconds === 0) {
     throw new InvalidRequestError(`Cannot alter gc_grace_seconds of the base table of a materialized view to 0, ${LOW_GC_GRACE}`)
   }
   return { ...table, options }
@@ -274,7 +270,7 @@ export function dropTable(statement: DropTableStatement, session: string | null)
       throw new InvalidRequestError(`Table '${keyspaceName}.${name}' doesn't exist`)
     }
     if (table.view !== null) throw new InvalidRequestError("Cannot use DROP TABLE on a materialized view. Please use DROP MATERIALIZED VIEW instead.")
-    const views = viewsOf(keyspace, table)
+    const views = dependentViews(keyspace, table)
     if (views.length > 0) {
       throw new InvalidRequestError(`Cannot drop a table when materialized views still depend on it (${views.map((view) => view.name).join(", ")})`)
     }

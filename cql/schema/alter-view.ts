@@ -1,5 +1,6 @@
 // ALTER and DROP MATERIALIZED VIEW.
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, DropViewStatement } from "../language/ast-schema.ts"
@@ -8,7 +9,7 @@ import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchange
 import { alteredOptions } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
-import { checkNoViewsOn } from "../views/view-dependencies.ts"
+import { checkNoViewsOn, partsOf } from "../views/view-dependencies.ts"
 
 export function alterView(statement: AlterViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, session)
@@ -28,8 +29,8 @@ export function alterView(statement: AlterViewStatement, session: string | null,
         "Forbidden default_time_to_live detected for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table. default_time_to_live must be set to zero, see CASSANDRA-12868 for more information",
       )
     }
-    const view = withMaintenance({ ...found.view, options }, statement.properties, nowMicros)
-    const next = withKeyspace(descriptor, withTables(found.keyspace, view))
+    const parts = partsOf(found.keyspace, found.view).map((part) => withMaintenance({ ...part, options }, statement.properties, nowMicros))
+    const next = withKeyspace(descriptor, withTables(found.keyspace, ...parts))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name)
   }
 }
@@ -41,7 +42,8 @@ export function dropView(statement: DropViewStatement, session: string | null): 
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
     checkNoViewsOn(found.keyspace, found.view)
-    return changed(withKeyspace(descriptor, withoutTable(found.keyspace, found.view.name)), "DROPPED", "TABLE", keyspaceName, found.view.name)
+    const rest = partsOf(found.keyspace, found.view).reduce((keyspace, { name }) => withoutTable(keyspace, name), found.keyspace)
+    return changed(withKeyspace(descriptor, rest), "DROPPED", "TABLE", keyspaceName, found.view.name)
   }
 }
 
@@ -50,7 +52,7 @@ function existingView(
 ): { readonly keyspace: KeyspaceDescriptor; readonly view: TableDescriptor } | null {
   const keyspace = findKeyspace(descriptor, keyspaceName)
   const view = findTable(keyspace, name)
-  if (keyspace === null || view === null || view.view === null) {
+  if (keyspace === null || view === null || view.view === null || isHiddenView(view)) {
     if (ifExists) return null
     throw new InvalidRequestError(`Materialized view '${keyspaceName}.${name}' doesn't exist`)
   }

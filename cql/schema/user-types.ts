@@ -155,12 +155,16 @@ function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescript
   const replace = (type: CqlType): CqlType => replaceUserType(type, keyspace.name, changedType)
   const tables = keyspace.tables.map((table) => {
     const typesOf = ({ type, mask }: ColumnDescriptor): readonly CqlType[] => [type, ...(mask?.argumentTypes ?? [])]
-    if (!table.columns.some((column) => typesOf(column).some((type) => referencesUserType(type, keyspace.name, changedType.name)))) return table
+    const { view } = table
+    const all = [...table.columns, ...(view?.join?.columns ?? [])]
+    if (!all.some((column) => typesOf(column).some((type) => referencesUserType(type, keyspace.name, changedType.name)))) return table
     const replaced = (column: ColumnDescriptor): ColumnDescriptor => {
       const { type, mask } = column
       return { ...column, type: replace(type), ...(mask === undefined ? {} : { mask: { ...mask, argumentTypes: mask.argumentTypes.map(replace) } }) }
     }
-    return { ...table, columns: table.columns.map(replaced) }
+    const join = view?.join === undefined ? {} : { join: { ...view.join, columns: view.join.columns.map(replaced) } }
+    const groups = view?.groups === undefined ? {} : { groups: { ...view.groups, columns: view.groups.columns.map(replaced) } }
+    return { ...table, columns: table.columns.map(replaced), view: view === null ? null : { ...view, ...join, ...groups } }
   })
   const functions = keyspace.functions?.map((each) => ({ ...each, argumentTypes: each.argumentTypes.map(replace), returnType: replace(each.returnType) }))
   const aggregates = keyspace.aggregates?.map((each) => ({

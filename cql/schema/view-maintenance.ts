@@ -32,6 +32,9 @@ export function withMaintenance(table: TableDescriptor, properties: readonly Pro
     maxStalenessSeconds: staleness === undefined ? keptStaleness : seconds("max_staleness", staleness, 0),
     sinceSeconds: before.refresh === "immediate" && refresh !== "immediate" ? Math.floor(nowMicros / 1e6) : before.sinceSeconds,
   }
+  if (table.view.join !== undefined && (refresh !== "immediate" || maintenance.isDeferred)) {
+    throw new ConfigurationError("A materialized view with JOIN is joined when it is read: it needs refresh = 'immediate' and build = 'immediate'")
+  }
   if (refresh !== "immediate" && maintenance.isSynchronous) throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
   if (refresh === "immediate" && maintenance.maxStalenessSeconds > 0) {
     throw new ConfigurationError("max_staleness needs refresh = 'on_demand' or refresh = {'every': ...}")

@@ -100,7 +100,8 @@ function checkFilterColumn({ name, kind, type }: ColumnSchema, isEqual: boolean)
   if (!isEqual && referencesDuration(type)) throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
 }
 
-function checkedRelation(statement: CreateViewStatement, relation: CreateViewStatement["where"][number]): ViewRelation {
+/** Throws InvalidRequestError for a relation that no view can have. */
+export function checkedRelation(statement: CreateViewStatement, relation: CreateViewStatement["where"][number]): ViewRelation {
   switch (relation.kind) {
     case "comparison":
     case "isNotNull":

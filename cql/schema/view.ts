@@ -7,12 +7,14 @@
 import { isMultiCell } from "../../data/cql-type.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnId, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { AlreadyExistsError, InvalidRequestError, RequestError, SyntaxError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
-import type { CreateViewStatement } from "../language/ast-schema.ts"
+import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { withMasksOf } from "../views/view-masks.ts"
+import { joinedView } from "../views/joined-view.ts"
+import { withJoinMasks, withMasksOf } from "../views/view-masks.ts"
 import { type ViewSelection, viewSelection } from "../views/view-selection.ts"
 import { ViewSource } from "../views/view-source.ts"
 import { checkClusteringOrder } from "./columns.ts"
@@ -36,7 +38,7 @@ export function createView(statement: CreateViewStatement, session: string | nul
   if (statement.compactStorage) throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
   const keyspaceName = keyspaceOf(statement.view, session)
   const name = statement.view.name
-  if (statement.baseTable.keyspace !== null && statement.baseTable.keyspace !== keyspaceName) {
+  if ([statement.baseTable, statement.join?.table].some((table) => (table?.keyspace ?? keyspaceName) !== keyspaceName)) {
     throw new InvalidRequestError("Cannot create a materialized view on a table in a different keyspace")
   }
   return (schema, descriptor, nowMicros, newUuid) => {
@@ -50,10 +52,11 @@ export function createView(statement: CreateViewStatement, session: string | nul
       if (statement.ifNotExists) return unchanged(descriptor)
       throw new AlreadyExistsError(keyspaceName, name, `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`)
     }
-    const input = { statement, base, scope: { schema, nowMicros, functions }, id: descriptor.nextTableId, newUuid }
-    const built = buildAny({ ...input, statement: withoutMaintenance(statement, functions) })
-    const view = withMaintenance(built, statement.properties, nowMicros)
-    const next = { ...withKeyspace(descriptor, withTables(keyspace, view)), nextTableId: descriptor.nextTableId + 1 }
+    const scope = { schema, nowMicros, functions }
+    const input = { statement: withoutMaintenance(statement, functions), base, scope, id: descriptor.nextTableId, newUuid }
+    const built = statement.join === undefined ? [buildAny(input)] : buildJoin(input, statement.join, keyspace)
+    const views = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
+    const next = { ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, ...views))), nextTableId: input.id + views.length }
     return changed(next, "CREATED", "TABLE", keyspaceName, name)
   }
 }
@@ -61,9 +64,12 @@ export function createView(statement: CreateViewStatement, session: string | nul
 /** A table, or a view that has a row for each of some rows of one. */
 function selectedFrom(keyspace: KeyspaceDescriptor, name: string, { hasViewExtensions }: FunctionContext): TableDescriptor {
   const from = findTable(keyspace, name)
-  if (from === null || (from.view !== null && hasViewExtensions !== true)) throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
-  if (from.view?.groups === undefined) return from
-  throw new InvalidRequestError(`Cannot create a materialized view on '${name}', which has aggregates: select from what '${name}' selects from`)
+  if (from === null || isHiddenView(from) || (from.view !== null && hasViewExtensions !== true)) {
+    throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
+  }
+  if (from.view?.groups === undefined && from.view?.join === undefined) return from
+  const what = from.view.join === undefined ? "aggregates" : "a join"
+  throw new InvalidRequestError(`Cannot create a materialized view on '${name}', which has ${what}: select from what '${name}' selects from`)
 }
 
 interface ViewInput {
@@ -82,6 +88,16 @@ function buildAny(input: ViewInput): TableDescriptor {
   if (!isExtended) throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
   const resolved = resolveTable(base)
   return withGroups(buildView({ ...input, statement: rowsOfGroups(statement, resolved) }), statement, resolved, scope)
+}
+
+function buildJoin(input: ViewInput, join: JoinClause, keyspace: KeyspaceDescriptor): TableDescriptor[] {
+  const { schema, functions } = input.scope
+  if (functions.hasViewExtensions !== true) throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
+  const tables = { left: input.base, right: selectedFrom(keyspace, join.table.name, functions) }
+  return joinedView({
+    statement: input.statement, join, schema, ...tables,
+    buildSide: (statement, side) => buildView({ ...input, statement, base: tables[side], id: side === "left" ? input.id : input.id + 1 }),
+  })
 }
 
 /** A refusal ends with a statement that is not refused, where there is one that is nearly the same. */

@@ -10,6 +10,7 @@ import type { WhereClause } from "./select-where.ts"
 import type { AnnOrder } from "./select-ann.ts"
 import type { Selection } from "./selection.ts"
 import type { CompiledTerm } from "../statements/term.ts"
+import type { JoinTables } from "../views/joined-row.ts"
 
 /** What GROUP BY groups by: the partition key and this many clustering columns, the last perhaps by what a function makes of it. */
 export interface Grouping {
@@ -26,6 +27,8 @@ export interface GroupFilter {
 
 export interface SelectDefinition {
   readonly table: TableSchema
+  /** Set when the rows of `table` are not stored, but joined from these. */
+  readonly join: JoinTables | null
   readonly where: WhereClause
   /** Set when the partition key is restricted by = alone: one partition. */
   readonly equalKey: EqualValues | null

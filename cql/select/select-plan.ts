@@ -8,6 +8,7 @@ import { orderValues } from "../statements/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
 import { SelectRun } from "./select-run.ts"
+import { JoinedSelect } from "../views/join-read.ts"
 
 /** Runs kept for the next request; more than this are in flight only at the same time. */
 const POOL_SIZE = 256
@@ -27,7 +28,7 @@ export class SelectPlan implements ReadPlan {
     this.table = definition.table
     this.definition = definition
     this.resultMetadata = definition.metadata
-    this.direct = DirectRun.of(definition, variables)
+    this.direct = definition.join === null ? DirectRun.of(definition, variables) : null
     this.warnings = definition.warnings
     this.#variables = variables
   }
@@ -36,7 +37,8 @@ export class SelectPlan implements ReadPlan {
     const values = orderValues(options.values, this.#variables.specifications())
     const run = this.#pool.pop() ?? new SelectRun(this.definition, (finished) => this.#release(finished))
     run.start(values, options, nowSeconds)
-    return run
+    const { join } = this.definition
+    return join === null ? run : new JoinedSelect(join, run)
   }
 
   #release(run: SelectRun): void {

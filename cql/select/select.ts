@@ -1,6 +1,7 @@
 // Compiles SELECT: looks the table up, compiles the clauses in Cassandra's order (so that the first of several mistakes
 // is the one Cassandra names), and puts the plan together.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
@@ -21,10 +22,13 @@ import { DISTINCT_WHERE, type WhereClause, compileWhere } from "./select-where.t
 import { type Selection, compileSelection } from "./selection.ts"
 import { findTable } from "../statements/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../statements/term.ts"
+import { joinTables } from "../views/joined-row.ts"
 
 /** Throws InvalidRequestError. */
 export function compileSelect(asked: SelectStatement, context: CompileContext): SelectPlan {
-  const table = findTable(asked.table, context)
+  const stored = findTable(asked.table, context)
+  const join = joinTables(stored, context.schema)
+  const table = join === null ? stored : shownTable(stored)
   const groups = table.view?.groups === undefined ? null : selectOfGroups(asked, table, context)
   const statement = groups?.statement ?? asked
   const termContext: TermContext = { ...context, table }
@@ -58,7 +62,7 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   ]
   return new SelectPlan(
     {
-      table, where, selection, reversed, grouping, limit, perPartitionLimit, filters, filterColumns,
+      table, join, where, selection, reversed, grouping, limit, perPartitionLimit, filters, filterColumns,
       groupFilter: groups === null || groups.filters.length === 0 ? null : { expressions: whole.expressions.slice(groups.asked), filters: groups.filters },
       metadata: resultMetadata(selection.columns),
       equalKey: where.keys === null || where.token !== null || table.keyForms.partition !== null ? null : EqualValues.of(where.keys),

@@ -11,6 +11,30 @@ import { referencesUserType } from "../schema/types.ts"
 import { renameInWhereClause } from "../schema/where-text.ts"
 import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
 
+/** The views that read the table, joins by their own descriptors and not by their hidden sides. `column`: only those that read it. */
+export function dependentViews(keyspace: KeyspaceDescriptor, table: TableDescriptor, column?: ColumnDescriptor): TableDescriptor[] {
+  const reads = (view: ViewDescriptor): boolean => {
+    // Selected, compared, or watched: a row may be in the view because of this column alone.
+    const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
+    const joined = view.join?.right === table.id ? view.join.origins.filter(({ side }) => side === "right") : null
+    if (column === undefined) return held !== null || joined !== null
+    return (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
+  }
+  const ids = keyspace.tables.flatMap(({ id, view }) => (view !== null && reads(view) ? [view.partOf ?? id] : []))
+  return keyspace.tables.filter(({ id }) => ids.includes(id))
+}
+
+/** The view, and the hidden side of its join if it has one. */
+export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor[] {
+  return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
+}
+
+/** Before a column of the table's key is renamed. Throws InvalidRequestError. */
+export function checkNotJoined(keyspace: KeyspaceDescriptor, table: TableDescriptor, column: string): void {
+  const joined = dependentViews(keyspace, table).find(({ view }) => view?.join !== undefined)
+  if (joined !== undefined) throw cannotRename(column, joined)
+}
+
 /** Before a view is dropped. Throws InvalidRequestError. */
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
   const names = keyspace.tables.filter(({ view }) => view?.written?.from === id).map(({ name }) => name)
@@ -22,7 +46,7 @@ export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescri
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
   const isFollowing = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
-    if (view?.written === undefined || view.whereClause === "" || !isFollowing(view.written.from)) continue
+    if (view?.written === undefined || view.join !== undefined || view.whereClause === "" || !isFollowing(view.written.from)) continue
     if (!parseWhere(new TokenStream(view.whereClause)).some((relation) => "column" in relation && relation.column === column)) continue
     throw new InvalidRequestError(`Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`)
   }
@@ -51,8 +75,9 @@ export function checkTypeChange(keyspace: KeyspaceDescriptor, type: TypeDescript
   const uses = ({ type: used }: Pick<ColumnDescriptor, "type">): boolean => referencesUserType(used, keyspace.name, type.name)
   const nodesOver = (columns: readonly ColumnDescriptor[], { text, sources }: Computation): Selectable[] =>
     columns.some((column) => sources.includes(column.id) && uses(column)) ? nodesIn(parseExpression(text)) : []
-  for (const { name, view, columns } of keyspace.tables) {
+  for (const { name, view, columns: own } of keyspace.tables) {
     if (view === null) continue
+    const columns = view.join?.columns ?? own
     const base = keyspace.tables.find(({ id }) => id === view.baseTable) as TableDescriptor
     const keys = view.computed ?? []
     const ofKeys = keys.flatMap((computed) => nodesOver(base.columns, computed))

@@ -1,6 +1,6 @@
 // Masks of the columns of views follow those of their tables. What is computed from a masked column is masked by
 // mask_null: it may be of another type, and would give the value away.
-import type { ColumnDescriptor, ColumnId, MaskDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import type { ColumnDescriptor, ColumnId, KeyspaceDescriptor, MaskDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
 
 const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
@@ -17,6 +17,22 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
     return computed === undefined ? ofBase(held) : maskOfComputed(computed.sources, ofBase)
   })
   return { ...table, columns }
+}
+
+/** The keyspace with the masks of its joins as their sides have them now. A joined column is masked when it is on either side. */
+export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
+  const tables = keyspace.tables.map((table) => {
+    if (table.view?.join === undefined) return table
+    const { join } = table.view
+    const sides = { left: table.columns, right: (keyspace.tables.find(({ id }) => id === join.right) as TableDescriptor).columns }
+    const joined = [...sides.left, ...sides.right].filter(({ kind, mask }) => kind === "partition_key" && mask !== undefined)
+    const masks = new Map(join.origins.map(({ shown, side, stored }) => {
+      const { kind, position, mask } = sides[side].find(({ id }) => id === stored) as ColumnDescriptor
+      return [shown, kind === "partition_key" ? joined.find((column) => column.position === position)?.mask : mask]
+    }))
+    return { ...table, view: { ...table.view, join: { ...join, columns: masked(join.columns, (id) => masks.get(id)) } } }
+  })
+  return { ...keyspace, tables }
 }
 
 function masksIn({ columns }: TableDescriptor): MaskOf {

@@ -11,7 +11,13 @@ const READ_ONLY_KEYSPACES: ReadonlySet<string> = new Set(["system", "system_sche
 /** As findTable; refuses views, virtual tables and the system's own. */
 export function findWritableTable(name: TableName, context: CompileContext): TableSchema {
   const table = findTable(name, context)
-  if (table.kind === "view") throw new InvalidRequestError("Cannot directly modify a materialized view")
+  if (table.view !== null) {
+    const { baseTable, join, written, groups } = table.view
+    const bases = [baseTable, join?.rightTable ?? baseTable].map((id) => context.schema.tableById(id)?.name)
+    // Views that Cassandra could have are refused in its words.
+    const advice = written === undefined && groups === undefined ? "" : `: write to table ${[...new Set(bases)].join(" or ")}`
+    throw new InvalidRequestError(`Cannot directly modify a materialized view${advice}`)
+  }
   refuseReadOnly(table, "Modification")
   return table
 }

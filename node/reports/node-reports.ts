@@ -7,6 +7,7 @@ import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { UsageError } from "../member-operations.ts"
 import { ownVersion } from "../own-version.ts"
 import { type AnswerReport, type NodeControls, type Report, type ReportParts } from "./report-parts.ts"
+import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
 /** As nodetool names them; those of Cassandra that have no counterpart here are not among them. */
@@ -30,8 +31,8 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
     const keyspace = parameters.get("keyspace") ?? ""
     const name = parameters.get("view") ?? ""
     const view = schema.keyspaces.get(keyspace)?.tables.get(name)
-    const statuses = view?.kind === "view" ? viewBuilds.get(view.id) : undefined
-    const hosts = [...nodes.values()].map((node) => ({ address: node.listenAddress, status: statuses?.get(node.node) ?? "UNKNOWN" }))
+    const statusOf = (node: number): string | null => (view?.kind === "view" ? buildStatus({ viewBuilds }, view, node) : null)
+    const hosts = [...nodes.values()].map((node) => ({ address: node.listenAddress, status: statusOf(node.node) ?? "UNKNOWN" }))
     return { keyspace, view: name, isBuilt: hosts.every(({ status }) => status === "SUCCESS"), hosts }
   },
   statusbinary: ({ controls }) => ({ isRunning: controls.isBinaryOpen() }),

@@ -3,6 +3,8 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { CQL_VERSION, NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
+import { buildStatus } from "../../coordinator/cluster/build-status.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
 
 const MINIMUM_TOKEN = "-9223372036854775808"
 
@@ -113,9 +115,9 @@ export function viewBuildsInProgressRows(source: SystemSource): SystemRow[] {
 function viewsOfNode(source: SystemSource, status: "STARTED" | "SUCCESS"): TableSchema[] {
   const { schema, viewBuilds } = source.snapshot()
   const views: TableSchema[] = []
-  for (const [id, statuses] of viewBuilds) {
+  for (const id of viewBuilds.keys()) {
     const view = schema.tableById(id)
-    if (view?.kind === "view" && statuses.get(source.self) === status) views.push(view)
+    if (view?.kind === "view" && !isHiddenView(view) && buildStatus({ viewBuilds }, view, source.self) === status) views.push(view)
   }
   return views
 }
@@ -125,8 +127,9 @@ export function viewBuildStatusRows(source: SystemSource): SystemRow[] {
   const rows: SystemRow[] = []
   for (const [id, statuses] of viewBuilds) {
     const view = schema.tableById(id)
-    if (view?.kind !== "view") continue
-    for (const [number, status] of statuses) {
+    if (view?.kind !== "view" || isHiddenView(view)) continue
+    for (const number of statuses.keys()) {
+      const status = buildStatus({ viewBuilds }, view, number)
       const node = nodes.get(number)
       if (node !== undefined) rows.push({ keyspace_name: view.keyspace, view_name: view.name, host_id: node.hostId, status })
     }

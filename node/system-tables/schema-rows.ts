@@ -8,7 +8,7 @@ import { indexTargetText } from "../../cql/describe/create-text-indexes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
 import type { ColumnSchema, KeyspaceSchema, TableOptions, TableSchema } from "../../data/schema.ts"
-import { shownTable } from "../../data/shown-table.ts"
+import { isHiddenView, shownTable } from "../../data/shown-table.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { SystemRow } from "./virtual-rows.ts"
@@ -35,7 +35,7 @@ export const viewsRows: SchemaRows = (keyspaces) =>
     for (const base of keyspace.tables.values()) {
       for (const table of base.views) {
         const view = table.view
-        if (view === null) continue
+        if (view === null || isHiddenView(table)) continue
         rows.push({
           keyspace_name: keyspace.name,
           view_name: table.name,
@@ -155,7 +155,7 @@ export const virtualTablesRows: SchemaRows = (keyspaces) =>
   tablesOf(keyspaces).map((table) => ({ keyspace_name: table.keyspace, table_name: table.name, comment: table.options.comment }))
 
 function tablesOf(keyspaces: readonly KeyspaceSchema[]): TableSchema[] {
-  return keyspaces.flatMap((keyspace) => [...keyspace.tables.values()].map(shownTable))
+  return keyspaces.flatMap((keyspace) => [...keyspace.tables.values()].filter((table) => !isHiddenView(table)).map(shownTable))
 }
 
 function shownColumns(table: TableSchema): ColumnSchema[] {

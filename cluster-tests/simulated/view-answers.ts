@@ -1,0 +1,39 @@
+// Asking a simulated cluster about tables and views of ints.
+import { CONSISTENCY } from "../../cql/errors.ts"
+import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientOptions } from "../../simulation/simulated-client.ts"
+import type { ModelRow } from "./random-views.ts"
+
+/** All pages of the answer; through node 1 and at ALL unless the options say otherwise. */
+export async function intRows(cluster: SimulatedCluster, text: string, options: ClientOptions & { node?: number } = {}): Promise<ModelRow[]> {
+  const found: ModelRow[] = []
+  let pagingState = options.pagingState ?? null
+  for (let pages = 0; pages < 5000; pages++) {
+    const page = await cluster.wait(cluster.client(options.node ?? 1).query(text, { consistency: CONSISTENCY.all, ...options, pagingState }))
+    for (const row of page.rows) {
+      found.push(Object.fromEntries(row.map((value, at) => [page.metadata!.columns[at]!.name, value?.readInt32BE(value.length - 4) ?? null])))
+    }
+    pagingState = page.pagingState
+    if (pagingState === null) return found
+  }
+  throw new Error(`the pages of ${text} do not end`)
+}
+
+/** For comparing rows in any order. */
+export function sorted(rows: readonly ModelRow[]): string[] {
+  return rows.map((row) => JSON.stringify(row, Object.keys(row).sort())).sort()
+}
+
+/** Lets time pass until all views are built, and no entry or hint is owed. */
+export async function delivered(cluster: SimulatedCluster): Promise<void> {
+  const isDone = (): boolean => cluster.running.every(({ node, views, hints, metadata }) => {
+    const { schemaDescriptor, viewBuilds } = metadata.current()
+    const all = schemaDescriptor.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view !== null)
+    const hasHints = cluster.running.some((peer) => hints.pendingBytes(peer.node) > 0)
+    return views.pending === 0 && !hasHints && all.every(({ id }) => viewBuilds.get(id)?.get(node) === "SUCCESS")
+  })
+  for (let passedMs = 0; !cluster.isWhole || !isDone(); passedMs += 200) {
+    if (passedMs > 120_000) throw new Error("views are still being built, or something is still owed")
+    await cluster.sleep(200)
+  }
+}

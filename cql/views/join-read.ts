@@ -1,0 +1,172 @@
+// Reads of a joined view. The SELECT runs as if the joined rows were stored; each of its commands is answered here, by reads
+// of the two sides and a nested loop over their rows.
+//
+// The coordinator merges the replicas' answers for each side first. A replica could not join: one may have only the order,
+// another only the customer. At most one page of each side is in memory.
+import { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import type { RowSink } from "../../data/local-store.ts"
+import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import type { Row } from "../../data/row.ts"
+import { decodeRow, encodeRow } from "../../data/row-format.ts"
+import type { Token } from "../../data/topology.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Select } from "../plan.ts"
+import { leftSlices, rightSlices, splitClustering } from "./join-slices.ts"
+import { type JoinTables, joinedRow } from "./joined-row.ts"
+
+/** Of one read of a side. */
+const MAX_ROWS = 1000
+
+interface Partition {
+  readonly token: Token
+  readonly key: Buffer
+}
+
+interface SideRow {
+  readonly partition: Partition
+  readonly row: Row
+}
+
+/** Yields reads, and is resumed with their live rows. */
+type Reads = Generator<ReadCommand, void, readonly SideRow[]>
+
+export class JoinedSelect implements Select {
+  readonly ignoresRangeTombstones = true
+  readonly #select: Select
+  readonly #reads: Reads
+  #partition: Partition | null = null
+  #rows: SideRow[] = []
+
+  /** `select`: of the view as readers see it. */
+  constructor(tables: JoinTables, select: Select) {
+    this.#select = select
+    this.#reads = readsFor(tables, select)
+  }
+
+  next(): ReadCommand | null {
+    const rows = this.#rows
+    this.#rows = []
+    return this.#reads.next(rows).value ?? null
+  }
+
+  result(): ReturnType<Select["result"]> {
+    return this.#select.result()
+  }
+
+  partition({ high, low }: Token, key: Uint8Array): void {
+    this.#partition = { token: { high, low }, key: Buffer.from(key) }
+  }
+
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+    const row = live ? decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))) : null
+    if (row !== null && !row.isStatic) this.#rows.push({ partition: this.#partition as Partition, row })
+    return true
+  }
+
+  rangeTombstone(): void {}
+  partitionEnd(): void {}
+}
+
+function* readsFor(tables: JoinTables, select: Select): Reads {
+  for (let command = select.next(); command !== null; command = select.next()) yield* new NestedLoop(tables, command, select).run()
+}
+
+/** Answers one command: the sink gets as many rows as its limit, or all there are. */
+class NestedLoop {
+  readonly #tables: JoinTables
+  readonly #command: ReadCommand
+  readonly #sink: RowSink
+  readonly #out = new ByteWriter(256)
+  /** Rows that the sink still takes, in all and of the partition at hand. */
+  #wanted: number
+  #wantedOfPartition = 0
+  #partition: Partition | null = null
+  /** All right rows of the partition at hand, once they have come in one page. */
+  #allRight: readonly SideRow[] | null = null
+
+  constructor(tables: JoinTables, command: ReadCommand, sink: RowSink) {
+    this.#tables = tables
+    this.#command = command
+    this.#sink = sink
+    this.#wanted = command.limit
+  }
+
+  *run(): Reads {
+    const { left } = this.#tables
+    const { target } = this.#command
+    const slices = leftSlices(left, this.#command.slices)
+    let { after } = this.#command
+    if (after !== null && after.clustering !== null) {
+      const [ofLeft, ofRight] = splitClustering(left, after.clustering)
+      if (ofRight.length > 0) yield* this.#resume({ token: after.token, key: Buffer.from(after.key) }, ofLeft, ofRight)
+      after = { ...after, clustering: ofLeft.length === 0 ? null : ofLeft }
+    }
+    // Pages grow, since left rows may find no partner.
+    for (let limit = Math.min(this.#wanted, MAX_ROWS); this.#wanted > 0; limit = Math.min(4 * limit, MAX_ROWS)) {
+      if (target.kind === "partition" && after?.clustering === null) break
+      const rows = yield { ...this.#command, table: left, slices, after, limit, perPartitionLimit: NO_LIMIT }
+      for (const row of rows) if (this.#wanted > 0) yield* this.#join(row, null)
+      if (rows.length < limit) break
+      const { partition, row } = rows.at(-1) as SideRow
+      after = { ...partition, clustering: this.#wantedOfPartition === 0 || row.clustering.length === 0 ? null : row.clustering }
+    }
+    if (this.#partition !== null) this.#sink.partitionEnd()
+  }
+
+  /** The page before ended among the right rows of this left row. */
+  *#resume(partition: Partition, ofLeft: Uint8Array, ofRight: Uint8Array): Reads {
+    const slices = ofLeft.length === 0 ? null : [{ start: ofLeft, startInclusive: true, end: ofLeft, endInclusive: true }]
+    const [row] = yield { ...this.#readOf(partition), table: this.#tables.left, slices, after: null, limit: 1 }
+    if (row !== undefined) yield* this.#join(row, ofRight)
+  }
+
+  /** Joins a left row to the right rows behind `from`; null: to all. */
+  *#join({ partition, row: left }: SideRow, from: Uint8Array | null): Reads {
+    const { join, right: table } = this.#tables
+    this.#enter(partition)
+    const slices = rightSlices(this.#tables.left, this.#command.slices, left.clustering)
+    if (slices?.length === 0) return
+    for (let clustering = from; this.#room > 0; ) {
+      const isAll = slices === null && clustering === null
+      const known = isAll ? this.#allRight : null
+      const limit = Math.min(this.#room, MAX_ROWS)
+      const rows = known ?? (yield { ...this.#readOf(partition), table, slices, after: clustering === null ? null : { ...partition, clustering }, limit })
+      for (const { row } of rows) this.#emit(partition, left, row)
+      if (isAll && rows.length === 0) {
+        if (join.isOuter) this.#emit(partition, left, null)
+        else this.#wantedOfPartition = 0
+      }
+      if (known !== null || rows.length < limit || table.clustering.length === 0) {
+        if (isAll) this.#allRight = rows
+        return
+      }
+      clustering = (rows.at(-1) as SideRow).row.clustering
+    }
+  }
+
+  get #room(): number {
+    return Math.min(this.#wanted, this.#wantedOfPartition)
+  }
+
+  #readOf(partition: Partition): ReadCommand {
+    return { ...this.#command, target: { kind: "partition", ...partition }, perPartitionLimit: NO_LIMIT }
+  }
+
+  #enter(partition: Partition): void {
+    if (this.#partition?.key.equals(partition.key) === true) return
+    if (this.#partition !== null) this.#sink.partitionEnd()
+    this.#partition = partition
+    this.#wantedOfPartition = this.#command.perPartitionLimit
+    this.#allRight = null
+    this.#sink.partition(partition.token, partition.key, null)
+  }
+
+  #emit({ key }: Partition, left: Row, right: Row | null): void {
+    if (this.#room === 0) return
+    const out = this.#out
+    out.reset()
+    encodeRow(joinedRow(this.#tables, key, left, right), out)
+    this.#wantedOfPartition--
+    this.#wanted = this.#sink.row(out.buffer, 0, out.length, true) ? this.#wanted - 1 : 0
+  }
+}

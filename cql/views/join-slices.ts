@@ -1,0 +1,56 @@
+// Slices of a joined view as slices of its two sides. A clustering of the view is that of a left row, then that of a right one.
+import { componentEnd } from "../../data/comparator.ts"
+import type { ClusteringSlice } from "../../data/read-command.ts"
+import type { TableSchema } from "../../data/schema.ts"
+
+type Slices = readonly ClusteringSlice[] | null
+
+const OPEN = new Uint8Array(0)
+
+/** A clustering or prefix of the view: the part of the left side, and the rest. */
+export function splitClustering(left: TableSchema, bytes: Uint8Array): [Uint8Array, Uint8Array] {
+  let at = 0
+  for (let count = 0; count < left.clustering.length && at < bytes.length; count++) at = componentEnd(bytes, at)
+  return [bytes.subarray(0, at), bytes.subarray(at)]
+}
+
+/** The left rows that joined rows within `slices` may have. Null: all. */
+export function leftSlices(left: TableSchema, slices: Slices): Slices {
+  if (slices === null || left.clustering.length === 0) return null
+  const found: ClusteringSlice[] = []
+  for (const slice of slices) {
+    const [start, startRest] = splitClustering(left, slice.start)
+    const [end, endRest] = splitClustering(left, slice.end)
+    const next = { start, startInclusive: slice.startInclusive || startRest.length > 0, end, endInclusive: slice.endInclusive || endRest.length > 0 }
+    const last = found.at(-1)
+    // Slices that were apart by their right columns alone have a left row in common.
+    const overlaps = last !== undefined && startRest.length > 0 && last.endInclusive && order(left, last.end, start) === 0
+    if (overlaps) found[found.length - 1] = { ...last, end, endInclusive: next.endInclusive }
+    else found.push(next)
+  }
+  return found
+}
+
+/** The right rows that are within `slices` when they are joined to the left row with this clustering. Null: all. */
+export function rightSlices(left: TableSchema, slices: Slices, clustering: Uint8Array): Slices {
+  if (slices === null) return null
+  // Null: the left row lies beyond the bound. `sign` is 1 for a start, -1 for an end.
+  const restOf = (bound: Uint8Array, isInclusive: boolean, sign: number): Uint8Array | null => {
+    const [own, rest] = splitClustering(left, bound)
+    const inside = bound.length === 0 ? 1 : sign * order(left, clustering, own)
+    if (inside > 0) return OPEN
+    return inside === 0 && (isInclusive || rest.length > 0) ? rest : null
+  }
+  const found: ClusteringSlice[] = []
+  for (const slice of slices) {
+    const [start, end] = [restOf(slice.start, slice.startInclusive, 1), restOf(slice.end, slice.endInclusive, -1)]
+    if (start === null || end === null) continue
+    if (start.length + end.length === 0) return null
+    found.push({ start, startInclusive: slice.startInclusive || start.length === 0, end, endInclusive: slice.endInclusive || end.length === 0 })
+  }
+  return found
+}
+
+function order(table: TableSchema, a: Uint8Array, b: Uint8Array): number {
+  return table.compareClustering(a, 0, a.length, b, 0, b.length)
+}

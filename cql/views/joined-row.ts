@@ -1,0 +1,40 @@
+// A row of a joined view, made of a row of each side. It keeps their cells, so TTLs, write times and collections work as in a table.
+import { partitionKeyValues } from "../../data/partition-key.ts"
+import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
+import { decodeClustering } from "../../data/row-format.ts"
+import type { ColumnSchema, Schema, TableSchema, ViewJoin } from "../../data/schema.ts"
+import { Buffer } from "../../runtime/pure.ts"
+
+/** A join with the tables that hold its sides. */
+export interface JoinTables {
+  readonly join: ViewJoin
+  readonly left: TableSchema
+  readonly right: TableSchema
+}
+
+/** Null: the table is no view with a join. */
+export function joinTables(left: TableSchema, schema: Schema): JoinTables | null {
+  const join = left.view?.join
+  return join === undefined ? null : { join, left, right: schema.tableById(join.right) as TableSchema }
+}
+
+const TIMELESS = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
+
+/** `right` null: a LEFT JOIN has found none. REQUIRES: merged, live rows of the partition `key`. */
+export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row | null): Row {
+  const { columns, origins } = tables.join
+  const cells: Cell[] = []
+  for (const { shown, side, stored } of origins) {
+    const row = side === "left" ? left : right
+    if (row === null || columns[shown]?.kind !== "regular") continue
+    const { kind, position } = tables[side].columnById[stored] as ColumnSchema
+    if (kind === "regular") {
+      for (const cell of row.cells) if (cell.column === stored) cells.push({ ...cell, column: shown })
+    } else {
+      const values = kind === "clustering" ? decodeClustering(row.clustering) : partitionKeyValues(tables[side], key)
+      cells.push({ column: shown, path: null, kind: CELL_KIND.plain, ...TIMELESS, value: values[position] as Buffer })
+    }
+  }
+  const clustering = right === null ? left.clustering : Buffer.concat([left.clustering, right.clustering])
+  return { isStatic: false, clustering, marker: TIMELESS, deletion: null, complexDeletions: [], cells }
+}

@@ -1,0 +1,153 @@
+// CREATE MATERIALIZED VIEW ... JOIN: two ordinary views by the joined columns, and the columns that readers see of both.
+//
+// The view's own table holds the left side. The right side is the right table itself where that has the key already, and
+// else a hidden view. No joined row is stored: join-read.ts makes them.
+import { isMultiCell } from "../../data/cql-type.ts"
+import type { ColumnDescriptor, ColumnId, JoinSide, Schema, TableDescriptor, TableSchema, ViewDescriptor, ViewJoin } from "../../data/schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { baseColumnOf } from "../../data/view-shape.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
+import { freeze } from "../schema/types.ts"
+import { hiddenName } from "../schema/view-columns.ts"
+import { checkedRelation } from "../schema/view-where.ts"
+import { checkedType, computationOf } from "./computation.ts"
+import { columnNode, columnsIn, expressionCql, selectorOf } from "./expression-tree.ts"
+import { type JoinDefinition, type Output, joinDefinition } from "./join-definition.ts"
+import { type BySide, JoinScope, SIDES, qualifiedCql } from "./join-scope.ts"
+import { userFunctionNames } from "./view-source.ts"
+
+export interface JoinInput extends BySide<TableDescriptor> {
+  readonly statement: CreateViewStatement
+  readonly join: JoinClause
+  readonly schema: Schema
+  /** Makes an ordinary view of one of the tables. */
+  readonly buildSide: (statement: CreateViewStatement, side: JoinSide) => TableDescriptor
+}
+
+/** The view, and its hidden right side if it needs one. Masks are left to `withJoinMasks`. Throws InvalidRequestError. */
+export function joinedView(input: JoinInput): TableDescriptor[] {
+  const { statement, join } = input
+  checkTables(input)
+  const scope = new JoinScope(input.left, input.right, join)
+  const definition = joinDefinition(statement, join, scope)
+  const [left, right] = SIDES.map((side) => input.buildSide(sideStatement(input, scope, definition, side), side)) as [TableDescriptor, TableDescriptor]
+  if ([left, right].some(({ view }) => (view?.equalForms?.joined.length ?? 0) > 0)) {
+    throw new InvalidRequestError("Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column")
+  }
+  const isRightStored = !repeatsTable(right, scope.tables.right)
+  const { columns, origins, apart } = shownColumns(scope, definition, { left, right }, userFunctionNames(input.schema, left.keyspace))
+  const { written: _, ...rightView } = right.view as ViewDescriptor
+  const view: ViewDescriptor = {
+    ...(left.view as ViewDescriptor),
+    whereClause: statement.where.map((relation) => relationCql(statement, relation, scope)).join(" AND "),
+    written: { from: input.left.id, selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })) },
+    join: {
+      isOuter: join.isOuter,
+      rightTable: input.right.id,
+      right: isRightStored ? right.id : input.right.id,
+      clause: clauseCql(join, scope, definition),
+      columns,
+      origins: origins.map((each) => (each.side === "left" || isRightStored ? each : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId })),
+      apart,
+    },
+  }
+  // No name that a user can give has a dollar sign.
+  return [{ ...left, view }, ...(isRightStored ? [{ ...right, name: `${left.name}$right`, view: { ...rightView, partOf: left.id } }] : [])]
+}
+
+function checkTables({ statement, left, right }: JoinInput): void {
+  if (statement.groupBy.length > 0 || statement.primaryKey.partitionKey.length === 0) {
+    throw new InvalidRequestError("A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read")
+  }
+  for (const { name, view, compact } of [left, right]) {
+    if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
+    if (compact === true) throw new InvalidRequestError(`Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`)
+  }
+}
+
+/** The view of one side. Its columns are called by their expressions, `o.id`. */
+function sideStatement({ statement, join }: JoinInput, scope: JoinScope, definition: JoinDefinition, side: JoinSide): CreateViewStatement {
+  const partitionKey = definition.partitionKey.map((pair) => pair[side].fullName)
+  const clustering = definition.clustering.filter((each) => each.side === side)
+  const read = valuesOf(definition).flatMap(({ expression }) => columnsIn(expression)).filter((name) => scope.named(name).side === side)
+  const expressions = [...[...partitionKey, ...read].map(columnNode), ...clustering.map(({ expression }) => expression)]
+  const where = statement.where.flatMap((given) => {
+    const relation = checkedRelation(statement, given)
+    const found = scope.find(relation.column)
+    if (join.isOuter && found.side === "right") {
+      throw new InvalidRequestError(`A condition on ${found.fullName} leaves out the rows that LEFT JOIN is there to keep: use JOIN`)
+    }
+    return found.side === side ? [{ ...relation, column: found.column.name }] : []
+  })
+  return {
+    ...statement,
+    where,
+    selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
+    primaryKey: { partitionKey, clustering: clustering.map(({ expression }) => qualifiedCql(expression)) },
+    clusteringOrder: clustering.flatMap(({ expression, descending }) => (descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }])),
+    properties: statement.properties.filter(({ name }) => side === "left" || name !== "id"),
+  }
+}
+
+function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output[] {
+  return outputs.filter((output) => ![...partitionKey, ...clustering].some(({ name }) => name === output.name))
+}
+
+/** Whether the view would have all rows of its table, in the same places. */
+function repeatsTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
+  const { filters, keyColumns } = view as ViewDescriptor
+  return filters.length === 0 && keyColumns.every((id, index) => {
+    const [here, there] = [columns[index] as ColumnDescriptor, table.columnById[id]]
+    return here.kind === there?.kind && here.position === there.position && here.reversed === there.reversed
+  })
+}
+
+function shownColumns(
+  scope: JoinScope, definition: JoinDefinition, sides: BySide<TableDescriptor>, userFunctions: readonly string[],
+): Pick<ViewJoin, "columns" | "origins" | "apart"> {
+  const columns: ColumnDescriptor[] = []
+  const origins: ViewJoin["origins"][number][] = []
+  const storedAs = (side: JoinSide, name: string): ColumnDescriptor => sides[side].columns.find((each) => each.name === name) as ColumnDescriptor
+  const show = (side: JoinSide, name: string, changes: Partial<ColumnDescriptor>): ColumnId => {
+    const stored = storedAs(side, name)
+    origins.push({ shown: columns.length, side, stored: stored.id })
+    return columns.push({ ...stored, id: columns.length, ...changes }) - 1
+  }
+  for (const { name, left } of definition.partitionKey) show("left", left.fullName, { name })
+  definition.clustering.forEach(({ name, side, expression }, position) => show(side, qualifiedCql(expression), { name, position }))
+  const apart = origins.filter(({ side, stored }) => sides[side].view?.equalForms?.apart.includes(stored)).map(({ shown }) => shown)
+  const regular = { kind: "regular", position: -1, reversed: false } as const
+  for (const { name, expression } of valuesOf(definition)) {
+    const plain = expression.kind === "column" ? scope.named(expression.name) : null
+    if (plain !== null && storedAs(plain.side, plain.fullName).kind === "regular") {
+      show(plain.side, plain.fullName, { name })
+      continue
+    }
+    // Also a column of a side's key, which has no cell to tell its write time.
+    const type = checkedType(expression, scope.both, userFunctions)
+    const sources = columnsIn(expression).map((each) => show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }))
+    const computed = { ...computationOf(expression, scope.both), sources }
+    columns.push({ id: columns.length, name, type: isMultiCell(type) ? freeze(type) : type, ...regular, hidden: null, computed })
+  }
+  return { columns, origins, apart }
+}
+
+function clauseCql({ isOuter }: JoinClause, { tables, aliases }: JoinScope, { partitionKey }: JoinDefinition): string {
+  const [left, right] = SIDES.map((side) => {
+    const { keyspace, name } = tables[side]
+    return `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}${aliases[side] === name ? "" : ` AS ${quoteIdentifier(aliases[side])}`}`
+  })
+  const on = partitionKey.map((pair) => `${pair.left.fullName} = ${pair.right.fullName}`).join(" AND ")
+  return `${left} ${isOuter ? "LEFT JOIN" : "JOIN"} ${right} ON ${on}`
+}
+
+function relationCql(statement: CreateViewStatement, given: Relation, scope: JoinScope): string {
+  const relation = checkedRelation(statement, given)
+  const { fullName } = scope.find(relation.column)
+  if (relation.kind === "isNotNull") return `${fullName} IS NOT NULL`
+  if (relation.kind === "comparison") return `${fullName} ${relation.operator} ${expressionCql(relation.value)}`
+  const { values } = relation
+  return `${fullName} IN ${expressionCql(values.kind === "marker" ? values.marker : { kind: "tuple", elements: values.values })}`
+}
