@@ -1,6 +1,7 @@
 // One node's coordinator: the write path, the read path and the replica's side, wired together.
 import { CONSISTENCY, type Consistency, UnavailableError, type WriteType } from "../cql/errors.ts"
 import type { CasRequest } from "../cql/plan.ts"
+import type { FiguresSink } from "../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../cql/unexpected.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
@@ -20,6 +21,8 @@ import { isSerial } from "./cluster/consistency.ts"
 import type { VoidedTables } from "./cluster/voided-tables.ts"
 import { BatchLog, type BatchPart } from "./batchlog/batch-log.ts"
 import { CounterWrites } from "./counters/counter-writes.ts"
+import { GroupRead, type GroupReadParts } from "./groups/group-reads.ts"
+import { KeptFigures } from "./groups/kept-figures.ts"
 import type { DeliverHint } from "./hints/hint-delivery.ts"
 import { Exchanges } from "./reads/exchanges.ts"
 import { IndexReads } from "./indexes/index-reads.ts"
@@ -53,6 +56,9 @@ export class NodeCoordinator implements Coordinator {
   readonly traceParts: TraceParts
   /** For writes whose client gave none. */
   readonly timestamps: WriteTimestamps
+  /** Of the groups of views that this node is a replica of. */
+  readonly figures: KeptFigures
+  readonly #groupReads: GroupReadParts
   readonly #clock: Clock
   readonly #reportBug: ReportBug
   readonly #metadata: ClusterMetadata
@@ -88,14 +94,18 @@ export class NodeCoordinator implements Coordinator {
     this.#local = new LocalWrites(deps)
     this.#view = view
     const latency = new ReplicaLatency(deps.random.child("replica latency"))
-    const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency)
+    this.figures = new KeptFigures(deps)
+    const readLocally = (command: ReadCommand, sink: RowSink): Maybe<void> =>
+      command.figures === undefined ? deps.store.read(command, sink) : this.figures.read(command, command.figures, sink)
+    const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
     this.#exchanges = exchanges
     this.#writes = new WritePath(deps, view, this.#requests)
     this.#reconciler = new ReadReconciler(deps, view, exchanges, this.#writes)
     this.#reads = new ReadPath(deps, view, exchanges, this.#reconciler, latency)
     this.#nearestReads = new NearestReads(deps.store, (command, consistency, sink, completion) => this.#reads.read(command, consistency, sink, completion))
     this.#indexReads = new IndexReads({ deps, view, exchanges, latency }, (command, consistency, sink, completion) => this.read(command, consistency, sink, completion))
-    new Replica(deps)
+    this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
+    new Replica(deps, readLocally)
     this.#batches = new BatchLog(deps, view, this.#writes, this)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
     this.timestamps = new WriteTimestamps(deps.clock)
@@ -118,6 +128,7 @@ export class NodeCoordinator implements Coordinator {
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
+    else if (command.figures !== undefined) new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & FiguresSink, completion)
     else if (nearest !== undefined && this.#reads.isRangeHere(command, consistency)) this.#nearestReads.read(command, nearest, consistency, sink, completion)
     else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table") this.#readSerially(command, consistency, sink, completion)
     else this.#reads.read(command, consistency, sink, completion)

@@ -11,7 +11,7 @@
 //
 // What has to wait is bounded, and dropped when its sender has given up (requests/waiting-requests.ts).
 import { ByteReader } from "../data/bytes.ts"
-import type { ApplySource } from "../data/local-store.ts"
+import type { ApplySource, LocalStore } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 import { firstTable } from "../data/mutation-updates.ts"
@@ -69,6 +69,7 @@ const MAX_POOLED_BYTES = 256 * 1024
 export class Replica {
   readonly #deps: CoordinatorDeps
   readonly #local: LocalWrites
+  readonly #readLocally: LocalStore["read"]
   readonly #bulk: BulkTurns
   readonly #writers: ResponseWriter[] = []
   /** Mutations that are in the memtable and not acknowledged yet. */
@@ -86,7 +87,8 @@ export class Replica {
     acknowledge(router, askers)
   }
 
-  constructor(deps: CoordinatorDeps) {
+  constructor(deps: CoordinatorDeps, readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink)) {
+    this.#readLocally = readLocally
     this.#deps = deps
     this.#local = new LocalWrites(deps)
     const handle = (verb: number, handler: MessageHandler, failed: number): void => {
@@ -173,7 +175,7 @@ export class Replica {
     try {
       this.#deps.waiting.admit(message)
       command = this.#command(asker, new ByteReader(message.bytes, message.at))
-      reading = this.#deps.store.read(command, writer)
+      reading = this.#readLocally(command, writer)
       if (!isPromise(reading)) this.#answer(asker, command, writer, flags)
     } catch (error) {
       failed(error)

@@ -15,11 +15,12 @@ import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import { MAX_KEY_SIZE } from "./partition-key.ts"
 import { CELL_KIND } from "./row.ts"
 import type { ColumnId, TableSchema } from "./schema.ts"
+import { WHOLE_TABLE_KEY } from "./view-groups.ts"
 import { type Projection, viewShape } from "./view-shape.ts"
 
 export interface FlatView {
   readonly view: TableSchema
-  /** For every key column of the view: its index in the base's primary key; -1: the new key column. */
+  /** For every key column of the view: its index in the base's primary key; -1: the new key column; one past the last: WHOLE_KEY. */
   readonly parts: readonly number[]
   readonly partitionParts: number
   /** -1: none. */
@@ -28,6 +29,8 @@ export interface FlatView {
   readonly contextProjections: readonly Projection[]
   readonly witness: ColumnId
 }
+
+const WHOLE_KEY = Buffer.from(WHOLE_TABLE_KEY)
 
 const flatViews = new WeakMap<TableSchema, readonly FlatView[] | null>()
 
@@ -51,8 +54,10 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
-  if (shape.filters.length > 0 || shape.computed.size > 0 || shape.newKeys.length > 1 || view.keyForms.partition !== null) return null
+  const isComputed = shape.computed.size > 0 && view.view?.groups?.isWhole !== true
+  if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || view.keyForms.partition !== null) return null
   const parts = shape.keyColumns.map((id) => {
+    if (shape.computed.has(id)) return base.partitionKey.length + base.clustering.length
     const column = base.columnById[id]
     return column?.kind === "partition_key" ? column.position : column?.kind === "clustering" ? base.partitionKey.length + column.position : -1
   })
@@ -69,6 +74,7 @@ export class KeyParts {
   partition: Buffer = Buffer.alloc(0)
   clustering: Buffer = Buffer.alloc(0)
   #partitionParts = 0
+  #parts = 0
   readonly #starts: number[] = []
   readonly #ends: number[] = []
 
@@ -99,10 +105,13 @@ export class KeyParts {
       this.#ends[parts] = at + 4 + size
       at += 4 + size
     }
+    this.#parts = parts
+    this.#starts[parts] = 0
+    this.#ends[parts] = WHOLE_KEY.length
   }
 
   bytes(part: number): Buffer {
-    return part < this.#partitionParts ? this.partition : this.clustering
+    return part < this.#partitionParts ? this.partition : part < this.#parts ? this.clustering : WHOLE_KEY
   }
   start(part: number): number {
     return this.#starts[part] as number

@@ -10,6 +10,7 @@ import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { Token, TokenRange } from "./topology.ts"
 import type { Nearest } from "./vector-similarity.ts"
+import type { EntryStore } from "./view-groups.ts"
 
 /**
  * Starts with a whole encoded mutation (mutation.ts), which says its own size; what follows does not matter. The store copies what
@@ -231,6 +232,8 @@ export interface LocalStore {
   setTables(tables: readonly TableSchema[]): void
   /** Absent: its views cannot be scrubbed. */
   readonly scrub?: ScrubStore | undefined
+  /** Absent: no figures are kept of the groups of its views. */
+  readonly entries?: EntryStore | undefined
   /** Drops all data of the table that was written before the call. Durable when the promise resolves. */
   truncate(table: TableId): Promise<void>
   /** Writes memtables to SSTables; all tables when none is named. */

@@ -167,6 +167,10 @@ export interface ViewGroups {
   readonly columns: readonly ColumnDescriptor[]
   /** For each of these columns what computes it from the view's rows, as CQL text. */
   readonly selectors: readonly string[]
+  /** What a group must satisfy to be seen, as CQL text. Absent: nothing. */
+  readonly having?: string
+  /** Without GROUP BY: the only key column is a constant, and all rows are one group. */
+  readonly isWhole?: true
 }
 
 /** Column ids of the view. */

@@ -363,6 +363,15 @@ export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Ui
   return entry.cells.some((cell) => cell.column !== shape.witness && isLiveCell(cell, nowSeconds))
 }
 
+/** A visible entry without all that is dead, in canonical form: the same before and after a purge. */
+export function livePartOfEntry(view: TableSchema, entry: Row, nowSeconds: number): Row {
+  const shape = viewShape(view)
+  const marker = isLiveMarker(entry.marker, nowSeconds) ? entry.marker : null
+  const cells = entry.cells.filter((cell) => cell.column !== shape.witness && isLiveCell(cell, nowSeconds))
+  insertCell(cells, witnessCell(shape, cells, marker))
+  return { isStatic: false, clustering: entry.clustering, marker, deletion: null, complexDeletions: [], cells }
+}
+
 function liveValue(entry: Row, column: ColumnId, nowSeconds: number): Uint8Array | null {
   const cell = findCell(entry, column)
   return cell !== null && isLiveCell(cell, nowSeconds) ? cell.value : null

@@ -1,5 +1,6 @@
 // One cluster node's settings, resolved: what the command line, the environment and the defaults say.
 
+import type { FigureSizes } from "../data/view-groups.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
@@ -75,6 +76,8 @@ export interface NodeConfig {
   readonly maxUnansweredBytes?: number
   /** Bytes of answers that reads in flight may keep before the next ones have to wait; absent: as many as usual. */
   readonly maxHeldAnswerBytes?: number
+  /** Of the figures that are kept of groups; absent: as usual. */
+  readonly figureSizes?: FigureSizes
 }
 
 const MEBIBYTE = 1024 * 1024

@@ -266,6 +266,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     self, store: local, router, metadata, liveness: heartbeats, clock, random: random.child("coordinator"), hints, voided, waiting, derive: views.derive, virtualTables: createVirtualTables(system),
     timeouts, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
+    figureSizes: config.figureSizes,
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
     ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
   })

@@ -26,6 +26,7 @@ import { addMissingForDerive } from "./apply/derive-rows.ts"
 import { DerivedWrites } from "./apply/derived-writes.ts"
 import { DirectReader } from "./read/direct-reader.ts"
 import { NearestReader } from "./read/nearest-reader.ts"
+import { ObservedEntries } from "./read/observed-entries.ts"
 import { bringIn, warm } from "./sstable/missing-blocks.ts"
 import { TableTruncatedError, UnknownTableError } from "./directory/errors.ts"
 import { isKnownEntry } from "./apply/known-entry.ts"
@@ -64,6 +65,7 @@ export class Store implements LocalStore {
   #isClosed = false
   readonly operations: StoreOperations
   readonly scrub: ScrubbedRows
+  readonly entries: ObservedEntries
 
   constructor(state: StoreState, files: TableFiles, replayHolds: SegmentHold[]) {
     this.#state = state
@@ -76,6 +78,7 @@ export class Store implements LocalStore {
     this.#nearestReader = new NearestReader(state.clock)
     this.#writes = new DerivedWrites(state, files, this.#failures)
     this.operations = new StoreOperations(state, files)
+    this.entries = new ObservedEntries(state, this.#failures, (view) => this.#table(view, "a read of figures"))
     this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null))
   }
 

@@ -1,6 +1,7 @@
 // Runs read exchanges: sends the command, reads the local replica directly, and takes the answers.
 import { type Consistency, type RequestError } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
+import type { LocalStore } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
@@ -21,6 +22,7 @@ import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.t
 export class Exchanges {
   readonly held: HeldAnswers
   readonly #deps: CoordinatorDeps
+  readonly #readLocally: LocalStore["read"]
   readonly #view: ClusterView
   readonly #requests: RequestTable
   readonly #speculations: RequestTable
@@ -30,7 +32,11 @@ export class Exchanges {
     this.#ask(exchange, exchange.spares.shift(), false)
   }
 
-  constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, speculations: RequestTable, latency: ReplicaLatency) {
+  constructor(
+    deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, speculations: RequestTable, latency: ReplicaLatency,
+    readLocally: LocalStore["read"],
+  ) {
+    this.#readLocally = readLocally
     this.#deps = deps
     this.#view = view
     this.#requests = requests
@@ -129,7 +135,7 @@ export class Exchanges {
     }
     let reading: Maybe<void>
     try {
-      reading = this.#deps.store.read(exchange.command, writer)
+      reading = this.#readLocally(exchange.command, writer)
     } catch (error) {
       failed(error)
       return

@@ -4,12 +4,14 @@
 //   u32  tableId
 //   u32  nowSeconds
 //   u32  limit, u32 perPartitionLimit
-//   u8   flags           1: range (else one partition), 2: reversed, 4: slices given, 8: after given, 16: after has a clustering
+//   u8   flags           1: range (else one partition), 2: reversed, 4: slices given, 8: after given, 16: after has a clustering,
+//                        32: figures are wanted
 //   partition:  i64 token, u16 keySize, key
 //   range:      i64 start, i64 end
 //   [after]     i64 token, u16 keySize, key, [u16 size, clustering]
 //   [slices]    u32 count, { u8 bounds (1: start inclusive, 2: end inclusive, 4: sizes are u32), u16 size, start, u16 size, end }
 //               each: a limit may be longer than any clustering
+//   [figures]   u8 level; only with slices
 //
 // The message's flag 1 asks for a digest instead of the data; 2 says that the answer is part of a copy of many rows, and is in no hurry
 // (bulk-turns.ts). Releases that do not know it answer at once. Versions: the transport's handshake fixes them. 1: this one.
@@ -22,7 +24,7 @@ import type { Token } from "../../data/topology.ts"
 export const READ_FLAG = { digest: 1, bulk: 2 } as const
 
 const MAX_SHORT = 0xffff
-const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16 } as const
+const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, figures: 32 } as const
 
 export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, out: ByteWriter): void {
   const { table, target, slices, after } = command
@@ -33,7 +35,8 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   out.uint32(command.perPartitionLimit)
   out.uint8(
     (target.kind === "range" ? FLAG.range : 0) | (command.reversed ? FLAG.reversed : 0) | (slices !== null ? FLAG.slices : 0) |
-      (after !== null ? FLAG.after : 0) | (after !== null && after.clustering !== null ? FLAG.clustering : 0),
+      (after !== null ? FLAG.after : 0) | (after !== null && after.clustering !== null ? FLAG.clustering : 0) |
+      (command.figures !== undefined ? FLAG.figures : 0),
   )
   if (target.kind === "partition") {
     out.timestamp(target.token.high, target.token.low)
@@ -58,6 +61,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
       out.bytes(limit)
     }
   }
+  if (command.figures !== undefined) out.uint8(command.figures)
 }
 
 /** The first two fields, which tell whether the rest can be understood yet. */
@@ -80,8 +84,9 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
       ? null
       : { token: decodeToken(reader), key: bytes(reader), clustering: (flags & FLAG.clustering) === 0 ? null : bytes(reader) }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
+  const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("level of figures")
   if (reader.remaining !== 0) reader.fail("the end of a read command")
-  return { table, nowSeconds, target, slices, reversed: (flags & FLAG.reversed) !== 0, limit, perPartitionLimit, after }
+  return { table, nowSeconds, target, slices, reversed: (flags & FLAG.reversed) !== 0, limit, perPartitionLimit, after, figures }
 }
 
 function decodeSlices(reader: ByteReader): ClusteringSlice[] {

@@ -2,6 +2,7 @@
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import type { Derive, LocalStore } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
+import type { FigureSizes } from "../../data/view-groups.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -53,6 +54,8 @@ export interface CoordinatorDeps {
   readonly maxUnansweredBytes?: number
   /** See reads/held-answers.ts; unset: its own bound. */
   readonly maxHeldAnswerBytes?: number
+  /** Unset: those of groups/spans.ts. */
+  readonly figureSizes?: FigureSizes | undefined
   /** Of clients; see mutation-size.ts. */
   readonly maxMutationBytes: number
 }

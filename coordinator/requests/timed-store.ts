@@ -194,6 +194,9 @@ export class TimedStore implements LocalStore {
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     return this.#store.obligationsIn(segment, visit)
   }
+  get entries(): LocalStore["entries"] {
+    return this.#store.entries
+  }
   get scrub(): ScrubStore | undefined {
     return this.#store.scrub
   }

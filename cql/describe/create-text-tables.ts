@@ -73,14 +73,13 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
   const { groups, includeAllColumns, whereClause, written } = view.view as ViewDescriptor
   const shown = shownTable(view)
   const selectors = written?.selectors.map(selectorText) ?? inTextOrder(view).map((column) => quoteIdentifier(column.name))
-  const selection = groups !== undefined ? groupSelectors(groups) : includeAllColumns ? "*" : selectors.join(", ")
+  const selection = groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
     `${INDENT}FROM ${view.view?.join?.clause ?? tableName(base)}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
-    ...(groups === undefined ? [] : [`${INDENT}GROUP BY ${[...shown.partitionKey, ...shown.clustering].map(({ name }) => quoteIdentifier(name)).join(", ")}`]),
-    `${INDENT}${primaryKeyText(shown)}`,
+    ...keyClauses(shown, groups).map((clause) => `${INDENT}${clause}`),
     optionsText(shown, false, withInternals),
   ].join("\n")
 }
@@ -89,6 +88,15 @@ function selectorText({ name, text }: WrittenView["selectors"][number]): string 
   return text === quoteIdentifier(name) ? text : `${text} AS ${quoteIdentifier(name)}`
 }
 
-function groupSelectors({ columns, selectors }: ViewGroups): string {
-  return columns.map(({ name, kind }, index) => (kind === "regular" ? `${selectors[index] as string} AS ${quoteIdentifier(name)}` : quoteIdentifier(name))).join(", ")
+function groupSelectors({ columns, selectors, isWhole }: ViewGroups, written: WrittenView | undefined): string {
+  const textOf = (name: string): string => written?.selectors.find((each) => each.name === name)?.text ?? quoteIdentifier(name)
+  const texts = columns.map(({ name, kind }, at) => selectorText({ name, text: kind === "regular" ? (selectors[at] as string) : textOf(name) }))
+  return texts.slice(isWhole === true ? 1 : 0).join(", ")
+}
+
+function keyClauses(shown: TableSchema, groups: ViewGroups | undefined): string[] {
+  if (groups === undefined) return [primaryKeyText(shown)]
+  const having = groups.having === undefined ? [] : [`HAVING ${groups.having}`]
+  const key = [...shown.partitionKey, ...shown.clustering].map(({ name }) => quoteIdentifier(name))
+  return groups.isWhole === true ? having : [`GROUP BY ${key.join(", ")}`, ...having, primaryKeyText(shown)]
 }

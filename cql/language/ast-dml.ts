@@ -1,5 +1,5 @@
 // Statements that read and write data.
-import type { Condition, Relation } from "./ast-relations.ts"
+import type { ComparisonOperator, Condition, Relation } from "./ast-relations.ts"
 import type { Selectable, Term } from "./ast-terms.ts"
 
 /** Names are already folded to lower case unless they were quoted. */
@@ -26,10 +26,21 @@ export interface SelectStatement {
   readonly where: readonly Relation[]
   /** Columns, or functions of columns. */
   readonly groupBy: readonly Selectable[]
+  /** Absent: no HAVING. */
+  readonly having?: readonly GroupCondition[]
   readonly orderBy: readonly Ordering[]
   readonly perPartitionLimit: Term | null
   readonly limit: Term | null
   readonly allowFiltering: boolean
+}
+
+/** One condition of HAVING. It holds when it does for any of the values: IN is = with several. */
+export interface GroupCondition {
+  readonly operand: Selectable
+  readonly operator: ComparisonOperator
+  readonly values: readonly Term[]
+  /** As written. */
+  readonly text: string
 }
 
 export interface Ordering {

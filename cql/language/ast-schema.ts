@@ -1,5 +1,5 @@
 // Statements that define keyspaces, tables, types, indexes, views, functions and triggers, and DESCRIBE.
-import type { Selector, TableName } from "./ast-dml.ts"
+import type { GroupCondition, Selector, TableName } from "./ast-dml.ts"
 import type { Relation } from "./ast-relations.ts"
 import type { FunctionName, Selectable, Term, TypeNode } from "./ast-terms.ts"
 
@@ -111,7 +111,9 @@ export interface CreateViewStatement {
   readonly where: readonly Relation[]
   /** Empty: the view has a row for each row of its table. */
   readonly groupBy: readonly Selectable[]
-  /** Without columns only if left out, which GROUP BY allows. */
+  /** Absent: no HAVING. */
+  readonly having?: readonly GroupCondition[]
+  /** Without columns only if left out, which GROUP BY and aggregates allow. */
   readonly primaryKey: PrimaryKeyDefinition
   readonly clusteringOrder: readonly ClusteringOrder[]
   readonly compactStorage: boolean

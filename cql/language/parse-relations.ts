@@ -91,7 +91,7 @@ function parseInValues(stream: TokenStream, parse: (stream: TokenStream) => Term
 const OPERATORS: ReadonlySet<string> = new Set<ComparisonOperator>(["=", "<", "<=", ">", ">=", "!="])
 
 /** `start`: the token at which the relation begins. */
-function parseOperator(stream: TokenStream, start?: number): ComparisonOperator {
+export function parseOperator(stream: TokenStream, start?: number): ComparisonOperator {
   const text = stream.text()
   if (!stream.isSymbol(text) || !OPERATORS.has(text)) throw stream.noAlternative(start)
   return stream.next() as ComparisonOperator

@@ -1,5 +1,5 @@
-import type { Ordering, SelectStatement } from "./ast-dml.ts"
-import { parseWhere } from "./parse-relations.ts"
+import type { GroupCondition, Ordering, SelectStatement } from "./ast-dml.ts"
+import { parseOperator, parseWhere } from "./parse-relations.ts"
 import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseIntegerOrMarker, parseTerm } from "./parse-terms.ts"
 import { parseTableName } from "./parse-types.ts"
@@ -15,6 +15,7 @@ export function parseSelect(stream: TokenStream): SelectStatement {
   const table = parseTableName(stream)
   const where = stream.takeWord("where") ? parseWhere(stream) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
+  const having = parseHaving(stream)
   const orderBy = takeClause(stream, "order") ? stream.list(parseOrdering) : []
   let perPartitionLimit = null
   if (stream.takeWord("per")) {
@@ -25,7 +26,25 @@ export function parseSelect(stream: TokenStream): SelectStatement {
   const limit = stream.takeWord("limit") ? parseIntegerOrMarker(stream) : null
   const allowFiltering = stream.takeWord("allow")
   if (allowFiltering) stream.expectWord("filtering")
-  return { kind: "select", json, distinct, selectors, table, where, groupBy, orderBy, perPartitionLimit, limit, allowFiltering }
+  return { kind: "select", json, distinct, selectors, table, where, groupBy, ...having, orderBy, perPartitionLimit, limit, allowFiltering }
+}
+
+/** Nothing when no HAVING follows. */
+export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"> {
+  if (!stream.isWord("having")) return {}
+  const having: GroupCondition[] = []
+  stream.next()
+  do {
+    const from = stream.at
+    const operand = parseSelectable(stream)
+    const isIn = stream.takeWord("in")
+    const operator = isIn ? "=" : parseOperator(stream)
+    if (isIn) stream.expectSymbol("(")
+    const values = isIn ? stream.list(parseTerm) : [parseTerm(stream)]
+    if (isIn) stream.expectSymbol(")")
+    having.push({ operand, operator, values, text: stream.sourceSince(from) })
+  } while (stream.takeWord("and"))
+  return { having }
 }
 
 /** JSON and DISTINCT are also names of columns: they are words of the statement wherever selectors follow, as in `JSON -n` and `JSON [a, b]`. */

@@ -8,7 +8,7 @@ import { parseFrom, parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
 import { addProperty, parseProperties, parseProperty } from "./parse-properties.ts"
 import { parseWhere } from "./parse-relations.ts"
-import { takeClause } from "./parse-select.ts"
+import { parseHaving, takeClause } from "./parse-select.ts"
 import { parseSelectable, parseSelectors } from "./parse-selectables.ts"
 import { parseTerm } from "./parse-terms.ts"
 import { parseFunctionName, parseTableName, parseType } from "./parse-types.ts"
@@ -196,14 +196,16 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const parseName = from.join === undefined ? parseColumn : parseQualifiedColumn
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
-  const hasKey = groupBy.length === 0 || stream.isWord("primary")
+  const having = parseHaving(stream)
+  const hasGroups = groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
+  const hasKey = !hasGroups || stream.isWord("primary")
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
   const properties = parseTableProperties(stream, parseName)
   // Here, so that whatever is left over gets advice too.
   stream.expectEnd()
-  return { kind: "createView", view, ifNotExists, selectors, ...from, where, groupBy, primaryKey, ...properties }
+  return { kind: "createView", view, ifNotExists, selectors, ...from, where, groupBy, ...having, primaryKey, ...properties }
 }
 
 /** Behind ALTER MATERIALIZED VIEW. */

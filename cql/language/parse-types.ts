@@ -65,7 +65,7 @@ export function parseQualifiedName(stream: TokenStream, of: "table" | "index" | 
 }
 
 const WORDS_BEHIND_TABLES = new Set(
-  ("add allow alter and apply as delete drop from group if insert json limit norecursive of on order per primary rename set to update using where with").split(" "),
+  ("add allow alter and apply as delete drop from group having if insert json limit norecursive of on order per primary rename set to update using where with").split(" "),
 )
 
 /** Tables and views. Without a keyspace, what follows must be what may follow a table somewhere. */

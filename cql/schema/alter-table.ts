@@ -235,9 +235,17 @@ function renamed(table: TableDescriptor, from: string, to: string): TableDescrip
 function renamedInView(view: ViewDescriptor, from: string, to: string): ViewDescriptor {
   const whereClause = renameInWhereClause(view.whereClause, from, to)
   if (view.groups === undefined) return { ...view, whereClause }
-  const { columns, selectors } = view.groups
+  const { columns, selectors, having } = view.groups
   if (columns.some(({ name }) => name === to)) throw new InvalidRequestError(`Cannot rename column ${quoteIdentifier(from)} to ${quoteIdentifier(to)}: a materialized view computes a column with that name`)
-  const groups = { columns: columns.map((column) => (column.name === from && column.kind !== "regular" ? { ...column, name: to } : column)), selectors: selectors.map((text) => renameInWhereClause(text, from, to)) }
+  if (having !== undefined && columns.some(({ name, kind }) => name === from && kind === "regular")) {
+    throw new InvalidRequestError(`Cannot rename column ${quoteIdentifier(from)}: a materialized view with HAVING has an alias of that name`)
+  }
+  const groups = {
+    ...view.groups,
+    columns: columns.map((column) => (column.name === from && column.kind !== "regular" ? { ...column, name: to } : column)),
+    selectors: selectors.map((text) => renameInWhereClause(text, from, to)),
+    ...(having === undefined ? {} : { having: renameInWhereClause(having, from, to) }),
+  }
   return { ...view, whereClause, groups }
 }
 

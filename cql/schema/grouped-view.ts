@@ -1,110 +1,149 @@
-// CREATE MATERIALIZED VIEW ... GROUP BY: a view of the rows that count, whose key begins with the columns that are grouped by, and beside it
-// what readers see of each group. Nothing that is added up is ever stored or sent, so nothing can be wrong that the rows are not.
+// CREATE MATERIALIZED VIEW with aggregates: a view of the rows that count, whose key begins with what is grouped by, and beside it
+// what readers see of each group. Nothing that is added up is ever replicated, so nothing can be wrong that the rows are not.
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnDescriptor, TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { mayChange } from "../functions/registry.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
-import type { FunctionName, Selectable } from "../language/ast-terms.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { bareColumns, compileHaving, hasAggregate, havingOf } from "../select/select-having.ts"
 import { SelectableCompiler } from "../select/selectable.ts"
-import { BindVariables } from "../statements/bind-variables.ts"
+import { BindVariables, NO_VALUES } from "../statements/bind-variables.ts"
 import { undefinedColumn } from "../statements/find-table.ts"
+import { TIMELESS, refusalOf } from "../views/computation.ts"
+import { columnNode, columnsIn, expressionCql, nodesIn, parseExpression, selectorName, selectorOf } from "../views/expression-tree.ts"
+import { twoColumns } from "../views/view-selection.ts"
+import { rowKeyOf, userFunctionNames } from "../views/view-source.ts"
+import { checkColumnName } from "./columns.ts"
 import type { WhereScope } from "./view-where.ts"
 
+interface Grouped {
+  /** What is grouped by, under the names that the view's key has for it. */
+  readonly keys: ReadonlyMap<string, Selectable>
+  /** The other selectors. */
+  readonly computed: readonly Selector[]
+}
+
+/** With a PRIMARY KEY and nothing else that speaks of groups, an aggregate is a mistake in a plain view. */
+export function isGrouped({ groupBy, having, primaryKey }: CreateViewStatement): boolean {
+  return groupBy.length > 0 || having !== undefined || primaryKey.partitionKey.length === 0
+}
+
 /** The statement that makes the view of the rows. Throws InvalidRequestError. */
-export function rowsOfGroups(statement: CreateViewStatement, base: TableSchema): CreateViewStatement {
-  const groupKey = keyOfGroups(statement, base)
-  const inGroup = [...groupKey.partitionKey, ...groupKey.clustering]
-  const rest = [...base.partitionKey, ...base.clustering].map(({ name }) => name).filter((name) => !inGroup.includes(name))
-  const read = new Set([...inGroup, ...rest])
-  for (const { selectable } of selectorsOf(statement)) for (const name of columnsIn(selectable)) read.add(name)
-  const unknown = [...read].find((name) => !base.columnByName.has(name))
-  if (unknown !== undefined) throw undefinedColumn(unknown, base)
+export function rowsOfGroups(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
+  const { keys, computed } = groupedOf(statement, from)
+  const groupKey = keyOfGroups(statement, [...keys.keys()])
+  const isInKey = (column: string): boolean => [...keys.values()].some((node) => isSame(node, columnNode(column)))
+  const rest = rowKeyOf(from).filter((name) => !isInKey(name))
+  const selected = new Map(keys)
+  const read = [...computed.map(({ selectable }) => selectable), ...operandsOf(statement, computed)].flatMap(columnsIn)
+  for (const name of [...rest, ...read]) {
+    const key = keys.get(name)
+    if (key === undefined && !from.columnByName.has(name)) throw undefinedColumn(name, from)
+    if (key === undefined) selected.set(name, columnNode(name))
+    else if (from.columnByName.has(name) && !isSame(key, columnNode(name))) throw twoColumns(statement.view.name, name)
+  }
   const { clusteringOrder } = statement
   return {
     ...statement,
     groupBy: [],
-    selectors: [...read].map((name): Selector => ({ selectable: { kind: "column", name }, alias: null, text: quoteIdentifier(name) })),
+    selectors: [...selected].map(([name, node]) => selectorOf(node, name)),
     primaryKey: { partitionKey: groupKey.partitionKey, clustering: [...groupKey.clustering, ...rest] },
     clusteringOrder: clusteringOrder.length === 0 ? [] : [...clusteringOrder, ...rest.map((column) => ({ column, descending: false }))],
   }
 }
 
-/** The columns that are grouped by, in the order of the key: as PRIMARY KEY says, else the first alone is the partition key. */
-function keyOfGroups({ groupBy, primaryKey, view }: CreateViewStatement, base: TableSchema): PrimaryKeyDefinition {
-  const names = groupBy.map((selectable) => {
-    if (selectable.kind !== "column") throw new InvalidRequestError(`Materialized view '${view.name}' can only group by columns`)
-    if (!base.columnByName.has(selectable.name)) throw undefinedColumn(selectable.name, base)
-    return selectable.name
-  })
-  if (primaryKey.partitionKey.length === 0) return { partitionKey: names.slice(0, 1), clustering: names.slice(1) }
-  const key = [...primaryKey.partitionKey, ...primaryKey.clustering]
-  if (key.length !== names.length || key.some((name) => !names.includes(name))) {
-    throw new InvalidRequestError(`The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY (${names.join(", ")})`)
-  }
-  return primaryKey
-}
-
-function selectorsOf({ selectors, view }: CreateViewStatement): readonly Selector[] {
-  if (selectors === null) throw new InvalidRequestError(`Materialized view '${view.name}' with GROUP BY must say what it computes, such as count(*)`)
-  return selectors
-}
-
-/** `rows`: the view that `rowsOfGroups` makes. */
-export function withGroups(rows: TableDescriptor, statement: CreateViewStatement, base: TableSchema, scope: WhereScope): TableDescriptor {
+/** `rows`: the view that `rowsOfGroups` makes. Throws InvalidRequestError. */
+export function withGroups(rows: TableDescriptor, statement: CreateViewStatement, from: TableSchema, { schema }: WhereScope): TableDescriptor {
   const table = resolveTable(rows)
-  const { partitionKey, clustering } = keyOfGroups(statement, base)
-  const groupBy = new Set([...partitionKey, ...clustering])
-  const key = [...table.partitionKey, ...table.clustering].filter(({ name }) => groupBy.has(name))
-  const computed = selectorsOf(statement).filter((selector) => !isGroupColumn(selector, groupBy)).map((selector) => compute(selector, table, scope))
-  const names = [...key, ...computed].map(({ name }) => name)
-  const twice = names.find((name, index) => names.indexOf(name) !== index)
-  if (twice !== undefined) throw new InvalidRequestError(`Materialized view '${rows.name}' has two columns ${twice}: give one another name with AS`)
+  const { keys, computed } = groupedOf(statement, from)
+  const having = havingOf({ ...statement, selectors: named(computed) })
+  for (const node of [...computed.map(({ selectable }) => selectable), ...having.flatMap(({ operand, values }) => [operand, ...values])]) {
+    checkRepeatable(node, userFunctionNames(schema, table.keyspace))
+    const bare = bareColumns(node).find((name) => !keys.has(name))
+    if (bare !== undefined) throw notAggregated(bare, table)
+  }
+  const context = { schema, keyspace: null, table, variables: new BindVariables(), functions: TIMELESS }
+  const compiler = new SelectableCompiler(table, context)
+  const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)
+  const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => (
+    { id, name, type, kind, position, reversed, hidden: null }))
+  for (const selector of computed) {
+    const name = selectorName(selector)
+    const { type } = compiler.compile(selector.selectable)
+    if (!hasAggregate(selector.selectable)) throw notAggregated(selector.text, table)
+    if (columns.some((column) => column.name === name)) throw twoColumns(table.name, name)
+    checkColumnName(name)
+    columns.push({ id: columns.length, name, type, kind: "regular", position: -1, reversed: false, hidden: null })
+  }
+  // What every read would fail with is said now.
+  for (const filter of compileHaving(table, having, having.map(({ operand }) => compiler.compile(operand)), context)) filter(NO_VALUES)
+  for (const term of compiler.terms) term.value(NO_VALUES)
   const groups: ViewGroups = {
-    columns: [...key.map(({ name, type, kind, position, reversed }) => ({ name, type, kind, position, reversed })), ...computed.map(({ name, type }) => ({ name, type, kind: "regular" as const, position: -1, reversed: false }))]
-      .map((column, id): ColumnDescriptor => ({ id, ...column, hidden: null })),
+    columns,
     selectors: [...key.map(({ name }) => quoteIdentifier(name)), ...computed.map(({ text }) => text)],
+    ...(having.length === 0 ? {} : { having: having.map(({ text }) => text).join(" AND ") }),
+    ...(statement.groupBy.length === 0 ? { isWhole: true } : {}),
   }
   return { ...rows, view: { ...(rows.view as ViewDescriptor), groups } }
 }
 
-function isGroupColumn({ selectable, alias, text }: Selector, groupBy: ReadonlySet<string>): boolean {
-  if (selectable.kind !== "column" || !groupBy.has(selectable.name)) return false
-  if (alias !== null) throw new InvalidRequestError(`Columns of GROUP BY keep their names in a materialized view (got ${text} AS ${alias})`)
-  return true
-}
-
-function compute({ selectable, alias, text }: Selector, table: TableSchema, { schema, functions }: WhereScope): Pick<ColumnDescriptor, "name" | "type"> & { readonly text: string } {
-  for (const name of functionsIn(selectable)) {
-    if (name.keyspace !== null && name.keyspace !== "system") throw new InvalidRequestError(`Materialized views cannot call user-defined functions (got ${text})`)
-    if (mayChange(name)) throw new InvalidRequestError(`Materialized views cannot call functions that give another value each time (got ${text})`)
+/** A name in GROUP BY is that of a selector without aggregates or, where there is none, of a column. */
+function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: TableSchema): Grouped {
+  if (selectors === null) {
+    throw new InvalidRequestError(`Materialized view '${view.name}' with GROUP BY must say what it computes, such as count(*)`)
   }
-  const variables = new BindVariables()
-  // Without a keyspace no function of a user is found: it may be dropped, or made anew.
-  const compiler = new SelectableCompiler(table, { schema, keyspace: null, table, variables, functions })
-  const { type } = compiler.compile(selectable)
-  if (variables.specifications().length > 0) throw new InvalidRequestError("Bind variables are not allowed in CREATE MATERIALIZED VIEW statements")
-  if (compiler.aggregates.length === 0) throw new InvalidRequestError(`${text} must be in the GROUP BY of materialized view '${table.name}', or within an aggregate function`)
-  return { name: alias ?? nameOf(text), type, text }
+  const keys = new Map<string, Selectable>()
+  const plain = selectors.filter(({ selectable }) => !hasAggregate(selectable))
+  const used = groupBy.map((node) => {
+    const selector =
+      plain.find((each) => node.kind === "column" && selectorName(each) === node.name) ??
+      plain.find(({ selectable }) => isSame(selectable, node)) ?? { selectable: node, alias: null, text: expressionCql(node) }
+    if (keys.has(selectorName(selector))) throw twoColumns(view.name, selectorName(selector))
+    keys.set(selectorName(selector), selector.selectable)
+    return selector
+  })
+  if (groupBy.length === 0) {
+    // Drivers take it that every view has a partition key.
+    let name = "scope"
+    const taken = new Set([...from.columnByName.keys(), ...selectors.map(selectorName)])
+    while (taken.has(name)) name += "_"
+    keys.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
+  }
+  return { keys, computed: selectors.filter((selector) => !used.includes(selector)) }
 }
 
-/** count(*) is `count`, sum(amount) is `sum_amount`. */
-function nameOf(text: string): string {
-  return text.toLowerCase().replaceAll(/[^a-z0-9_]+/g, "_").replaceAll(/^_+|_+$/g, "")
+/** As PRIMARY KEY says, else the first name alone is the partition key. */
+function keyOfGroups({ groupBy, primaryKey, view }: CreateViewStatement, names: readonly string[]): PrimaryKeyDefinition {
+  if (primaryKey.partitionKey.length === 0) return { partitionKey: names.slice(0, 1), clustering: names.slice(1) }
+  if (groupBy.length === 0) throw new InvalidRequestError(`Materialized view '${view.name}' with HAVING and a PRIMARY KEY needs GROUP BY`)
+  const key = [...primaryKey.partitionKey, ...primaryKey.clustering]
+  if (key.length === names.length && key.every((name) => names.includes(name))) return primaryKey
+  throw new InvalidRequestError(`The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY (${names.join(", ")})`)
 }
 
-function columnsIn(selectable: Selectable): string[] {
-  return nodesIn(selectable).flatMap((node) => (node.kind === "column" ? [(node as unknown as { name: string }).name] : []))
-}
-function functionsIn(selectable: Selectable): FunctionName[] {
-  return nodesIn(selectable).flatMap((node) => (node.kind === "function" ? [(node as unknown as { name: FunctionName }).name] : []))
+function operandsOf(statement: CreateViewStatement, computed: readonly Selector[]): Selectable[] {
+  return havingOf({ ...statement, selectors: named(computed) }).map(({ operand }) => operand)
 }
 
-/** Everything in it that has a kind. */
-function nodesIn(value: unknown): { readonly kind: string }[] {
-  if (typeof value !== "object" || value === null) return []
-  const inner = Object.values(value).flatMap(nodesIn)
-  return "kind" in value ? [value as { readonly kind: string }, ...inner] : inner
+function named(selectors: readonly Selector[]): Selector[] {
+  return selectors.map((selector) => ({ ...selector, alias: selectorName(selector) }))
+}
+
+function checkRepeatable(node: Selectable, userFunctions: readonly string[]): void {
+  for (const each of nodesIn(node)) {
+    // Entries have the cells of the base, with their times.
+    const refusal = each.kind === "cellAttribute" ? null : refusalOf(each, `(got ${expressionCql(node)})`, userFunctions)
+    if (refusal !== null) throw new InvalidRequestError(refusal)
+  }
+}
+
+function notAggregated(text: string, { name }: TableSchema): InvalidRequestError {
+  return new InvalidRequestError(`${text} must be in the GROUP BY of materialized view '${name}', or within an aggregate function`)
+}
+
+function isSame(a: Selectable, b: Selectable): boolean {
+  return expressionCql(a) === expressionCql(b)
 }

@@ -19,7 +19,7 @@ import { type ViewSelection, viewSelection } from "../views/view-selection.ts"
 import { ViewSource } from "../views/view-source.ts"
 import { checkClusteringOrder } from "./columns.ts"
 import { changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, writtenName } from "./edit.ts"
-import { rowsOfGroups, withGroups } from "./grouped-view.ts"
+import { isGrouped, rowsOfGroups, withGroups } from "./grouped-view.ts"
 import { type GivenOptions, newOptions } from "./options.ts"
 import { isCounter, referencesDuration } from "./types.ts"
 import { ViewColumns } from "./view-columns.ts"
@@ -84,7 +84,7 @@ interface ViewInput {
 function buildAny(input: ViewInput): TableDescriptor {
   const { statement, base, scope } = input
   const isExtended = scope.functions.hasViewExtensions === true
-  if (statement.groupBy.length === 0) return isExtended ? buildOrCorrect(input) : buildView(input)
+  if (!isGrouped(statement)) return isExtended ? buildOrCorrect(input) : buildView(input)
   if (!isExtended) throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
   const resolved = resolveTable(base)
   return withGroups(buildView({ ...input, statement: rowsOfGroups(statement, resolved) }), statement, resolved, scope)

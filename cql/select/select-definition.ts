@@ -45,6 +45,8 @@ export interface SelectDefinition {
   readonly grouping: Grouping | null
   /** Null: every group is shown. */
   readonly groupFilter: GroupFilter | null
+  /** Of a view with groups: where each aggregate is among the figures that replicas keep. Null: rows are read. */
+  readonly figureIndexes: readonly number[] | null
   readonly limit: CompiledTerm | null
   readonly perPartitionLimit: CompiledTerm | null
   /** Filters, and the columns that they need. */

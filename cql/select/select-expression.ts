@@ -3,6 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Cell } from "../../data/row.ts"
 import type { AggregateFunction, AggregateState } from "../functions/function.ts"
+import type { Selectable } from "../language/ast-terms.ts"
 
 /** The values of the row at hand by slot: a RowReader, or what was kept of a group's first row. */
 export interface RowValues {
@@ -32,6 +33,7 @@ export interface Expression {
 
 /** A call of an aggregate somewhere in the selection. */
 export interface AggregateCall {
+  readonly node: Selectable
   readonly function: AggregateFunction
   readonly arguments: readonly Expression[]
 }

@@ -9,6 +9,7 @@ import type { Cell } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { BoundValues } from "../request.ts"
+import type { Accumulator } from "../functions/accumulators.ts"
 import { asBuffer } from "../functions/function.ts"
 import type { RowPredicate, SlotValues } from "./row-filter.ts"
 import type { GroupFilter, Grouping, SelectDefinition } from "./select-definition.ts"
@@ -16,6 +17,7 @@ import type { RowValues, Scope } from "./select-expression.ts"
 import { writeRow } from "./select-output.ts"
 import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
+import type { GroupFigures } from "./view-aggregates.ts"
 
 /** What is kept of a group's first row. */
 class FirstRow implements RowValues {
@@ -82,6 +84,7 @@ export class Groups {
   readonly #first: FirstRow
   readonly #scope: Scope
   readonly #groupFilter: GroupFilter | null
+  readonly #figureIndexes: readonly number[]
   readonly #computed = new ComputedValues()
   #predicates: readonly RowPredicate[] = []
   #max = 0
@@ -100,9 +103,10 @@ export class Groups {
   /** Groups begun in the partition at hand. */
   takenOfPartition = 0
 
-  constructor({ table, selection, grouping, groupFilter }: SelectDefinition, sortColumns: number) {
+  constructor({ table, selection, grouping, groupFilter, figureIndexes }: SelectDefinition, sortColumns: number) {
     this.#table = table
     this.#selection = selection
+    this.#figureIndexes = figureIndexes ?? []
     this.#groupFilter = groupFilter
     this.#columns = grouping?.clusteringColumns ?? -1
     this.#last = grouping?.last ?? null
@@ -137,8 +141,11 @@ export class Groups {
     this.#reader.staticRow(bytes, from, to, this.#scope.nowSeconds)
   }
 
-  /** False: the row begins a group that the page has no room for; nothing is changed. */
-  row(bytes: Buffer, from: number, out: ByteWriter): boolean {
+  /**
+   * False: the row begins a group that the page has no room for; nothing is changed. With `figures` the row only names its group,
+   * and they stand for all rows of that, also for those added before.
+   */
+  row(bytes: Buffer, from: number, out: ByteWriter, figures: GroupFigures | null): boolean {
     const start = clusteringStart(from)
     const end = clusteringEnd(bytes, from)
     if (this.#columns >= 0 && !this.#continues(bytes, start, end)) {
@@ -148,7 +155,8 @@ export class Groups {
     }
     if (this.#columns >= 0 && !this.#open) return true
     this.#reader.row(bytes, from, this.#scope.nowSeconds)
-    this.#add()
+    if (figures === null) this.#add()
+    else this.#take(figures)
     return true
   }
 
@@ -202,12 +210,27 @@ export class Groups {
     return true
   }
 
+  #keepFirst(): void {
+    if (!this.#hasFirst) this.#first.keep(this.#reader)
+    this.#hasFirst = true
+  }
+
+  #take({ rows, states }: GroupFigures): void {
+    this.#keepFirst()
+    this.#figureIndexes.forEach((kept, index) => {
+      const state = this.#scope.aggregates[index] as Accumulator
+      state.reset()
+      state.merge(states[kept] as Accumulator, 1)
+    })
+    if (rows > 0) return
+    this.#open = false
+    this.takenOfPartition--
+    this.#reset()
+  }
+
   #add(): void {
     this.#scope.row = this.#reader
-    if (!this.#hasFirst) {
-      this.#first.keep(this.#reader)
-      this.#hasFirst = true
-    }
+    this.#keepFirst()
     this.#selection.aggregates.forEach((call, index) => {
       this.#scope.aggregates[index]?.add(call.arguments.map((argument) => argument.evaluate(this.#scope)))
     })
@@ -221,7 +244,7 @@ export class Groups {
       writeRow(this.#selection.expressions, this.#scope, out)
       if (this.#sortColumns > 0) this.sorted.push({ prefix: this.#sortPrefix, from, to: out.length })
       this.count++
-    }
+    } else if (this.#groupKey?.equals(this.#key) === true) this.takenOfPartition--
     this.#open = false
     this.#reset()
   }

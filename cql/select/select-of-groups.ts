@@ -5,93 +5,90 @@
 //   means      SELECT count(*) AS n FROM [rows of the view] WHERE city = 'Rome' GROUP BY city
 //
 // Conditions on what is computed are judged when a group is complete.
-import type { ColumnDescriptor, ColumnSchema, TableSchema, ViewGroups } from "../../data/schema.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
-import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { SelectStatement, Selector } from "../language/ast-dml.ts"
+import type { GroupCondition, SelectStatement } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
-import type { Selectable } from "../language/ast-terms.ts"
-import { parseStatement } from "../language/parse.ts"
+import type { Selectable, Term } from "../language/ast-terms.ts"
 import { BindVariables } from "../statements/bind-variables.ts"
 import { undefinedColumn } from "../statements/find-table.ts"
-import type { CompileContext, TermContext } from "../statements/term.ts"
+import type { CompileContext } from "../statements/term.ts"
+import { nodesIn, parseExpression, replaceColumns } from "../views/expression-tree.ts"
 import { type FilterSource, compileCondition, compileFilter } from "./row-filter.ts"
+import { havingOf, isNativeAggregate } from "./select-having.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { DISTINCT_WHERE, compileWhere } from "./select-where.ts"
 import { compileSelection } from "./selection.ts"
+import { groupsDefinition } from "./view-aggregates.ts"
 
 export interface GroupsSelect {
-  /** Of the view's rows. Behind the selectors that were asked for it has one for each column of `conditions`. */
+  /** Of the view's rows. Its HAVING does not count. */
   readonly statement: SelectStatement
-  readonly asked: number
-  /** On what is computed; by slot. */
+  /** The view's own conditions and the reader's. */
+  readonly having: readonly GroupCondition[]
+  /** What WHERE says of computed columns. The slots of `operands` follow those of `having`. */
   readonly filters: readonly FilterSource[]
+  readonly operands: readonly Selectable[]
 }
 
 /** REQUIRES: `table` is such a view. Throws InvalidRequestError, as if the groups were rows. */
 export function selectOfGroups(asked: SelectStatement, table: TableSchema, context: CompileContext): GroupsSelect {
   const shown = shownTable(table)
-  const { aggregates } = compileSelection(shown, asked, { ...context, table: shown, variables: new BindVariables() })
-  if (aggregates.length > 0 || asked.groupBy.length > 0) throw new InvalidRequestError(`Materialized view ${table.name} has groups already: select them, and aggregate further in the application`)
-  for (const { column } of asked.orderBy) if (!shown.columnByName.has(column)) throw undefinedColumn(column, shown)
-  const isOnComputed = (relation: Relation): boolean => columnsOf(relation).some((name) => columnNamed(shown, name).kind === "regular")
-  const conditions = asked.where.filter(isOnComputed)
-  const { filters, columns } = groupFilters(shown, asked, conditions, { ...context, table: shown })
-  const selectors = selectorsOf(table)
-  const groupBy = asked.distinct ? [] : [...shown.partitionKey, ...shown.clustering].map(({ name }): Selectable => ({ kind: "column", name }))
-  const own = asked.selectors ?? shown.columns.map(({ name }) => selectorOf(name))
+  checkAsked(asked, shown, context)
+  const definition = groupsDefinition(table)
+  const conditions = asked.where.filter((relation) => columnsOf(relation).some((name) => columnNamed(shown, name).kind === "regular"))
+  const where = asked.where.filter((relation) => !conditions.includes(relation))
+  const key = [...shown.partitionKey, ...shown.clustering]
+  const selectors = new Map(definition.selectors)
+  const isWhole = table.view?.groups?.isWhole === true && where.length === 0 && !asked.distinct
+  if (isWhole) {
+    const { name } = key[0] as ColumnSchema
+    selectors.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
+    where.push({ kind: "comparison", column: name, operator: "=", value: parseExpression(`'${WHOLE_TABLE_KEY}'`) as Term })
+  }
+  const computed = (selectable: Selectable): Selectable => replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
+  const having = [...definition.having, ...havingOf(asked).map((condition) => ({ ...condition, operand: computed(condition.operand) }))]
+  const operands: Selectable[] = []
+  const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
+  // As its query, a view of the whole table has a row when the table has none. An aggregate makes it one row whatever is selected.
+  const isTotal = isWhole && asked.perPartitionLimit === null
+  if (isTotal) operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
+  const own = asked.selectors ?? shown.columns.map((column) => ({ selectable: nodeOf(column), alias: null, text: column.name }))
   return {
     statement: {
-      ...asked, groupBy,
-      where: asked.where.filter((relation) => !conditions.includes(relation)),
-      selectors: [...own, ...columns.map(({ name }) => selectorOf(name))].map((selector) => computed(selector, selectors)),
+      ...asked, where,
+      groupBy: asked.distinct || isTotal ? [] : key.map(nodeOf),
+      selectors: own.map(({ selectable, alias, text }) => ({
+        selectable: computed(selectable), alias: alias ?? (selectable.kind === "column" ? selectable.name : text), text,
+      })),
     },
-    asked: own.length,
-    filters,
+    having, operands,
+    filters: groupFilters(shown, { ...asked, where: conditions }, slotOf, context),
   }
 }
 
-function groupFilters(shown: TableSchema, asked: SelectStatement, conditions: readonly Relation[], context: TermContext): { readonly filters: readonly FilterSource[]; readonly columns: readonly ColumnSchema[] } {
-  const columns: ColumnSchema[] = []
-  if (conditions.length === 0) return { filters: [], columns }
+function checkAsked(asked: SelectStatement, shown: TableSchema, context: CompileContext): void {
+  const operands = havingOf(asked).map(({ operand }) => operand)
+  const { aggregates } = compileSelection(shown, asked, { ...context, table: shown, variables: new BindVariables() }, operands)
+  if (aggregates.length > 0 || asked.groupBy.length > 0) {
+    throw new InvalidRequestError(`Materialized view ${shown.name} has groups already: select them, and aggregate further in the application`)
+  }
+  for (const { column } of asked.orderBy) if (!shown.columnByName.has(column)) throw undefinedColumn(column, shown)
+}
+
+function groupFilters(
+  shown: TableSchema, asked: SelectStatement, slotOf: (column: ColumnSchema) => number, context: CompileContext,
+): FilterSource[] {
+  if (asked.where.length === 0) return []
   if (asked.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
-  if (asked.json) throw new InvalidRequestError(`SELECT JSON is not allowed with conditions on what materialized view ${shown.name} computes`)
-  if (asked.perPartitionLimit !== null) throw new InvalidRequestError(`PER PARTITION LIMIT is not allowed with conditions on what materialized view ${shown.name} computes`)
-  const slotOf = (column: ColumnSchema): number => (columns.includes(column) ? columns.indexOf(column) : columns.push(column) - 1)
-  const where = compileWhere(shown, conditions, asked, context)
-  return { filters: [...where.filters.map((filter) => compileFilter(filter, slotOf)), ...where.conditions.map((condition) => compileCondition(condition, slotOf))], columns }
+  const { filters, conditions } = compileWhere(shown, asked.where, asked, { ...context, table: shown })
+  return [...filters.map((filter) => compileFilter(filter, slotOf)), ...conditions.map((condition) => compileCondition(condition, slotOf))]
 }
 
-function selectorOf(name: string): Selector {
-  return { selectable: { kind: "column", name }, alias: null, text: quoteIdentifier(name) }
-}
-
-function computed({ selectable, alias, text }: Selector, selectors: ReadonlyMap<string, Selectable>): Selector {
-  const name = selectable.kind === "column" ? selectable.name : text
-  return { selectable: inPlace(selectable, selectors) as Selectable, alias: alias ?? name, text }
-}
-
-/** With what computes each column in the place of the column. */
-function inPlace(value: unknown, selectors: ReadonlyMap<string, Selectable>): unknown {
-  if (Array.isArray(value)) return value.map((each) => inPlace(each, selectors))
-  if (typeof value !== "object" || value === null) return value
-  const { kind, name } = value as { readonly kind?: string; readonly name?: string }
-  if (kind === "column") return selectors.get(name as string)
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, inPlace(each, selectors)]))
-}
-
-const parsed = new WeakMap<ViewGroups, ReadonlyMap<string, Selectable>>()
-
-function selectorsOf({ view }: TableSchema): ReadonlyMap<string, Selectable> {
-  const groups = view?.groups as ViewGroups
-  let selectors = parsed.get(groups)
-  if (selectors === undefined) {
-    const nodes = (parseStatement(`SELECT ${groups.selectors.join(", ")} FROM t`) as SelectStatement).selectors as readonly Selector[]
-    selectors = new Map(nodes.map(({ selectable }, index) => [(groups.columns[index] as ColumnDescriptor).name, selectable]))
-    parsed.set(groups, selectors)
-  }
-  return selectors
+function nodeOf({ name }: ColumnSchema): Selectable {
+  return { kind: "column", name }
 }
 
 function columnsOf(relation: Relation): readonly string[] {

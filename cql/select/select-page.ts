@@ -11,6 +11,7 @@ import { type RowOutput, rowOutput } from "./select-output.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
+import type { GroupFigures } from "./view-aggregates.ts"
 
 /** Writers that grew beyond this are not kept for the next request. */
 const KEPT_BYTES = 1 << 20
@@ -121,14 +122,14 @@ export class Page {
     else this.#groups.staticRow(bytes, from, to)
   }
 
-  /** False: the row belongs to the next page. */
-  row(bytes: Buffer, from: number): boolean {
+  /** False: the row belongs to the next page. `figures`: see Groups.row. */
+  row(bytes: Buffer, from: number, figures: GroupFigures | null = null): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.row(bytes, from, this.#nowSeconds)
       if (!this.#passes(this.#filterReader)) return true
     }
     if (this.#nearest !== null) return this.#nearRow(this.#nearest, bytes, from)
-    if (this.#groups !== null) return this.#groups.row(bytes, from, this.#out)
+    if (this.#groups !== null) return this.#groups.row(bytes, from, this.#out, figures)
     if (this.#taken >= this.#perPartitionLimit) return true
     const start = this.#out.length
     this.#output.row(bytes, from, this.#out)

@@ -6,6 +6,7 @@
 // 3. The rows come as to any RowSink. Those that are live (of a view: visible) and pass the filters go to the page
 //    (select-page.ts).
 // 4. A command that brought fewer rows than its limit has exhausted its target; then comes the next key, or the end.
+// 5. Of a view with groups, a command may ask for the figures of one group in the place of its rows (select-figures.ts).
 //
 // The position of the last row taken is kept on the way (copied, since rows are valid during a call only): it is where the
 // next command, or the next page, goes on.
@@ -24,8 +25,10 @@ import { Pace } from "./pace.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
+import { FigureChoice, figuresCommand, rowOfGroup } from "./select-figures.ts"
 import { boundLimit } from "./select-limit.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
+import type { FiguresSink, GroupFigures } from "./view-aggregates.ts"
 
 /** Rows of one command when the page does not say how many: bounds what a replica sends at once. */
 const ROWS_PER_COMMAND = 10_000
@@ -38,7 +41,7 @@ const SHORT = 32
 
 type Target = { readonly kind: "key"; readonly key: Buffer } | { readonly kind: "range"; readonly range: TokenRange }
 
-export class SelectRun implements Select {
+export class SelectRun implements Select, FiguresSink {
   /** What a tombstone covers is not among the merged rows. */
   readonly ignoresRangeTombstones = true
   readonly #definition: SelectDefinition
@@ -46,6 +49,8 @@ export class SelectRun implements Select {
   readonly #page: Page
   /** Null: rows take no time worth counting. */
   readonly #pace: Pace | null
+  /** Null: all rows are read. */
+  #figures: FigureChoice | null = null
   #nowSeconds = 0
   #targets: Target[] = []
   #target = 0
@@ -103,6 +108,7 @@ export class SelectRun implements Select {
     }
     this.#warnings = definition.ann === null ? definition.warnings : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
     this.#slices = this.#bindSlices(values)
+    this.#figures = definition.figureIndexes === null ? null : new FigureChoice(definition.table, this.#slices)
     this.#index = definition.where.index?.bind(values)
     this.#targets = this.#bindTargets(values)
     this.#target = 0
@@ -158,13 +164,18 @@ export class SelectRun implements Select {
     }
     const { table, reversed } = this.#definition
     const after = this.#hasPosition ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() } : null
+    const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
+    if (group !== null) {
+      this.#command = figuresCommand(table, group, this.#nowSeconds)
+      return this.#command
+    }
     this.#counted = 0
     this.#command = {
       table, reversed, after,
       nowSeconds: this.#nowSeconds,
       target: target.kind === "key" ? { kind: "partition", token: tokenOf(target.key), key: target.key } : { kind: "range", range: target.range },
       slices: this.#slices,
-      limit: Math.min(this.#page.wanted, ROWS_PER_COMMAND, this.#pace?.rows ?? ROWS_PER_COMMAND),
+      limit: Math.min(this.#page.wanted, ROWS_PER_COMMAND, this.#pace?.rows ?? ROWS_PER_COMMAND, this.#figures?.rows ?? NO_LIMIT),
       perPartitionLimit: this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT,
       index: this.#index,
       // Of a part of the table others may be the nearest.
@@ -176,11 +187,32 @@ export class SelectRun implements Select {
   /** Decides whether the target has more to give. */
   #finishCommand(command: ReadCommand): void {
     this.#pace?.next()
-    if (this.#stopped) return
+    if (this.#stopped || command.figures !== undefined) return
     const partitionFinished = command.target.kind === "partition" && this.#clusteringSize < 0
-    if (this.#counted >= command.limit && this.#hasPosition && !partitionFinished) return
+    if (this.#counted >= command.limit && this.#hasPosition && !partitionFinished) this.#figures?.rowsRanOut()
+    else this.#nextTarget()
+  }
+
+  #nextTarget(): void {
     this.#target++
     this.#hasPosition = false
+  }
+
+  figures(figures: GroupFigures | null): void {
+    if (figures === null) {
+      this.#figures = null
+      return
+    }
+    const choice = this.#figures as FigureChoice
+    const { token, key, prefix } = choice.answered(figures)
+    // A group that has lost its rows since the first of them were read is taken off the page.
+    if (figures.rows > 0 || this.#hasPosition) {
+      this.partition(token, key, null)
+      this.#stopped = !this.#page.row(rowOfGroup(prefix), 0, figures)
+      if (this.#stopped) return
+      this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
+    }
+    if (choice.isOneGroup && this.#targets[this.#target]?.kind === "key") this.#nextTarget()
   }
 
   partition(_token: Token, key: Uint8Array, _deletion: Deletion | null): void {

@@ -12,6 +12,7 @@ import { resultMetadata } from "../statements/result-metadata.ts"
 import { compileCondition, compileFilter } from "./row-filter.ts"
 import type { Grouping } from "./select-definition.ts"
 import { compileGrouping } from "./select-grouping.ts"
+import { compileHaving, havingOf } from "./select-having.ts"
 import { selectOfGroups } from "./select-of-groups.ts"
 import { SelectPlan } from "./select-plan.ts"
 import { columnNamed } from "./select-restriction.ts"
@@ -20,6 +21,7 @@ import { analyzed, indexesFor } from "./select-index.ts"
 import type { SlowRows } from "./pace.ts"
 import { DISTINCT_WHERE, type WhereClause, compileWhere } from "./select-where.ts"
 import { type Selection, compileSelection } from "./selection.ts"
+import { figureIndexes } from "./view-aggregates.ts"
 import { findTable } from "../statements/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../statements/term.ts"
 import { joinTables } from "../views/joined-row.ts"
@@ -32,8 +34,8 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   const groups = table.view?.groups === undefined ? null : selectOfGroups(asked, table, context)
   const statement = groups?.statement ?? asked
   const termContext: TermContext = { ...context, table }
-  const whole = compileSelection(table, statement, termContext)
-  const selection = groups === null ? whole : shownPart(whole, groups.asked)
+  const having = groups?.having ?? havingOf(asked)
+  const selection = compileSelection(table, statement, termContext, [...having.map(({ operand }) => operand), ...(groups?.operands ?? [])])
   const selected = selectedColumns(table, selection)
   const { allowFiltering, distinct } = statement
   const ann = compileAnn(table, statement.orderBy, termContext)
@@ -44,6 +46,9 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   }
   const grouping = compileGrouping(table, statement.groupBy, where, termContext)
   const aggregates = selection.aggregates.length > 0
+  if (having.length > 0 && distinct) throw new InvalidRequestError("SELECT DISTINCT is not allowed on groups that are filtered by HAVING")
+  if (having.length > 0 && !aggregates && grouping === null) throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate function")
+  const groupFilters = [...compileHaving(table, having, selection.operands, termContext), ...(groups?.filters ?? [])]
   if (ann !== null) checkTopK(statement, aggregates || grouping !== null)
   if (statement.distinct) checkDistinct(table, statement, where, selection.plain ?? selection.fetched, grouping)
   if (aggregates && grouping === null && statement.perPartitionLimit !== null) throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with aggregate queries.")
@@ -63,7 +68,8 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   return new SelectPlan(
     {
       table, join, where, selection, reversed, grouping, limit, perPartitionLimit, filters, filterColumns,
-      groupFilter: groups === null || groups.filters.length === 0 ? null : { expressions: whole.expressions.slice(groups.asked), filters: groups.filters },
+      groupFilter: groupFilters.length === 0 ? null : { expressions: selection.operands, filters: groupFilters },
+      figureIndexes: groups === null || distinct ? null : figureIndexes(table, selection, context),
       metadata: resultMetadata(selection.columns),
       equalKey: where.keys === null || where.token !== null || table.keyForms.partition !== null ? null : EqualValues.of(where.keys),
       equalClustering: where.clustering.length === 0 ? null : EqualValues.of(where.clustering),
@@ -77,11 +83,6 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
     },
     context.variables,
   )
-}
-
-/** Without what only conditions look at. */
-function shownPart(whole: Selection, count: number): Selection {
-  return { ...whole, plain: null, columns: whole.columns.slice(0, count), expressions: whole.expressions.slice(0, count) }
 }
 
 /** A function may take 200 ms, an analyzer some microseconds for each word. */

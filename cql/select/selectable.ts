@@ -11,7 +11,7 @@ import { InvalidRequestError } from "../errors.ts"
 import { COUNT_ROWS } from "../functions/aggregates.ts"
 import { negate } from "../functions/arithmetic.ts"
 import { castFunction } from "../functions/cast.ts"
-import { type CqlFunction, type FunctionArgument, type ScalarFunction, asBuffer, qualifiedName } from "../functions/function.ts"
+import { type FunctionArgument, type ScalarFunction, asBuffer, qualifiedName } from "../functions/function.ts"
 import { type NumericName, numericName } from "../functions/numbers.ts"
 import { type Operation, findOperation } from "../functions/operations.ts"
 import { resolveFunction } from "../functions/registry.ts"
@@ -61,7 +61,7 @@ export class SelectableCompiler {
     const args = operands.map(({ type, name }): FunctionArgument => ({ text: name, type, test: (wanted) => testType(type, wanted) }))
     const found = resolveFunction(mask, args, functionSite(this.#context, null))
     if (found === null) throw new InvalidRequestError(`Unable to find masking function for ${column.name}`)
-    return { ...this.#call(found, operands, column.name), type: column.type }
+    return { ...this.#call(found as ScalarFunction, operands, column.name), type: column.type }
   }
 
   /** Throws InvalidRequestError. */
@@ -70,7 +70,7 @@ export class SelectableCompiler {
       case "column":
         return this.column(columnNamed(this.#table, node.name))
       case "countRows":
-        return { ...this.#aggregate({ function: COUNT_ROWS, arguments: [] }), name: "count" }
+        return { ...this.#aggregate({ node, function: COUNT_ROWS, arguments: [] }), name: "count" }
       case "function":
         return this.#function(node)
       case "cast": {
@@ -251,7 +251,9 @@ export class SelectableCompiler {
       const type = found.argumentTypes[index] as CqlType
       return expression ?? this.#termExpression(given[index] as Term, type, "[selection]")
     })
-    return this.#call(found, operands, `${qualifiedName(found)}(${operands.map((operand) => operand.name).join(", ")})`)
+    const name = `${qualifiedName(found)}(${operands.map((operand) => operand.name).join(", ")})`
+    if (found.kind === "aggregate") return { ...this.#aggregate({ node, function: found, arguments: operands }), name }
+    return this.#call(found, operands, name)
   }
 
   #describe(argument: Selectable, compiled: Expression | null): FunctionArgument {
@@ -260,8 +262,7 @@ export class SelectableCompiler {
     return { text: selectedText(argument), type: inferType(argument, this.#context), test: (type) => testAssignment(argument, type, this.#context) }
   }
 
-  #call(found: CqlFunction, operands: readonly Expression[], name: string): Expression {
-    if (found.kind === "aggregate") return { ...this.#aggregate({ function: found, arguments: operands }), name }
+  #call(found: ScalarFunction, operands: readonly Expression[], name: string): Expression {
     const { functions } = this.#context
     const isPure = found.deterministic && found.keyspace === undefined
     const folded = isPure ? this.#folded(found.returnType, name, operands, (values) => found.execute(values, functions)) : null

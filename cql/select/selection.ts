@@ -5,6 +5,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
+import type { Selectable } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
 import type { AggregateCall, Expression } from "./select-expression.ts"
@@ -22,11 +23,13 @@ export interface Selection {
   /** The expressions look at cells: writetime(), ttl(). */
   readonly needsCells: boolean
   readonly expressions: readonly Expression[]
+  /** What conditions on groups look at. Not shown. */
+  readonly operands: readonly Expression[]
   readonly aggregates: readonly AggregateCall[]
   readonly terms: readonly CompiledTerm[]
 }
 
-export function compileSelection(table: TableSchema, statement: SelectStatement, context: TermContext): Selection {
+export function compileSelection(table: TableSchema, statement: SelectStatement, context: TermContext, operands: readonly Selectable[] = []): Selection {
   const compiler = new SelectableCompiler(table, context)
   const named = statement.selectors === null ? table.columns.map((column) => ({ expression: compiler.column(column), name: column.name })) : compileSelectors(statement, compiler)
   const isStored = ({ mask, computed }: ColumnSchema): boolean => computed === undefined && (mask === undefined || context.hidesMasked !== true)
@@ -35,6 +38,7 @@ export function compileSelection(table: TableSchema, statement: SelectStatement,
   return {
     plain,
     columns: outputs.map(({ expression, name }) => columnReceiver(table, { name, type: statement.json ? nativeType("text") : expression.type })),
+    operands: operands.map((operand) => compiler.compile(operand)),
     fetched: compiler.fetched,
     needsCells: compiler.needsCells,
     expressions: outputs.map(({ expression }) => expression),

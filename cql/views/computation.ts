@@ -20,6 +20,9 @@ const MAX_TEXT_LENGTH = 10_000
 /** A time of day with a zone whose rules are not fixed. */
 const NAMED_ZONE = /^\d{4}-\d+-\d+[\d T:.]*(?![\d T:.]|Z$|UTC|GMT)[A-Z]/
 
+/** For what must give the same on every node at every time. */
+export const TIMELESS: TermContext["functions"] = { nowMicros: notConstant, randomBytes: notConstant }
+
 /** `node` names columns of `table`. Throws InvalidRequestError. */
 export function computationOf(node: Selectable, table: TableSchema): Computation {
   const names = columnsIn(node)
@@ -47,7 +50,8 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
   return expression.type
 }
 
-function refusalOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
+/** Why a view cannot have this node; null: it can. */
+export function refusalOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
   if (node.kind === "cellAttribute") return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and ask for it when the view is read`
@@ -96,7 +100,7 @@ function compile(node: Selectable, table: TableSchema): { compiler: SelectableCo
     keyspace: table.keyspace,
     table: null,
     variables: new BindVariables(),
-    functions: { nowMicros: notConstant, randomBytes: notConstant },
+    functions: TIMELESS,
   }
   const compiler = new SelectableCompiler(table, context)
   const expression = compiler.compile(node)

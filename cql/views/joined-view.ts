@@ -58,7 +58,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
 }
 
 function checkTables({ statement, left, right }: JoinInput): void {
-  if (statement.groupBy.length > 0 || statement.primaryKey.partitionKey.length === 0) {
+  if (statement.groupBy.length > 0 || statement.having !== undefined || statement.primaryKey.partitionKey.length === 0) {
     throw new InvalidRequestError("A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read")
   }
   for (const { name, view, compact } of [left, right]) {

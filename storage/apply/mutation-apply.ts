@@ -88,7 +88,8 @@ function applyUpdate(bytes: Buffer, mutation: number, update: number, table: Tab
 export function putInMemtable(table: TableStore, bytes: Buffer, mutation: number, update: number, position: LogPosition, part: Part): void {
   const memtable = table.active
   if (position.segment < memtable.firstSegment) memtable.firstSegment = position.segment
-  putUpdate(memtable, bytes, mutation, update, part)
+  if (table.observed === null) putUpdate(memtable, bytes, mutation, update, part)
+  else table.observed.put(bytes, mutation, update, part)
   table.changes++
   if (!table.watches.isEmpty) table.watches.reached(table.schema, bytes, mutation, update)
   if (table.late.horizon !== null && table.schema.views.length > 0) table.late.look(bytes, mutation, update)

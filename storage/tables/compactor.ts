@@ -26,7 +26,7 @@ import { type Choice, type CompactionTable, merge } from "../compaction/choice.t
 import { type CompactionOptions, parseCompactionOptions } from "../compaction/compaction-options.ts"
 import type { ForgottenRow } from "../compaction/forgotten-rows.ts"
 import { CompactionControl } from "../compaction/pace.ts"
-import { hasLatecomers } from "./latecomers.ts"
+import { hasLatecomers, mayHaveLatecomers } from "./latecomers.ts"
 import { isOwed, purgeTimes, takeFence } from "./purge-fence.ts"
 import type { PurgeResult } from "../compaction/purger.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
@@ -272,9 +272,13 @@ export class Compactor {
       const result = await unlessCleared(table, generation, jobs.run("compact", spec, this.#background.signal))
       if (result === null) return
       const opened: SSTable[] = []
+      const { changes } = table
+      // A write that comes behind the look for latecomers may leave the shadow of what is purged.
+      const mayUncover = (purged: PurgeResult): boolean => table.changes !== changes && mayHaveLatecomers(table, purged, known)
       let isLive = false
       try {
-        isLive = (result.purged === null || (await this.#isStillRight(table, result.purged, known))) && (await this.#install(task, generation, result, opened))
+        const isRight = result.purged === null || (await this.#isStillRight(table, result.purged, known))
+        isLive = isRight && (await this.#install(task, generation, result, opened, mayUncover))
       } finally {
         if (!isLive) this.#discard(table, result, opened)
       }
@@ -308,7 +312,9 @@ export class Compactor {
   }
 
   /** False: the table was truncated or dropped meanwhile. What was opened is in `opened`, also when it fails. */
-  async #install(task: Task, generation: number, { written, purged }: CompactResult, opened: SSTable[]): Promise<boolean> {
+  async #install(
+    task: Task, generation: number, { written, purged }: CompactResult, opened: SSTable[], mayUncover: (purged: PurgeResult) => boolean,
+  ): Promise<boolean> {
     const { table, choice, inputs, arrivedBy } = task
     const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
     const added = written.map(({ number }): ManifestSSTable => ({ number, level: choice.level, arrivedBy, createdAt: nowSeconds }))
@@ -323,6 +329,8 @@ export class Compactor {
     })
     if (!isLive) return false
     for (const place of added) table.places.set(place.number, place)
+    if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayUncover(purged))) table.observed?.lost()
+    else if (purged !== null) table.observed?.purged()
     table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
     if (choice.owned !== undefined) table.watches.all()
     else if (purged !== null) table.watches.purged(purged.tokens)
@@ -350,6 +358,7 @@ export class Compactor {
     if (!wasCommitted) return
     table.sstables = table.sstables.filter((other) => !inputs.includes(other))
     table.watches.all()
+    table.observed?.lost()
     this.#files.remove(table, inputs)
     this.#report(task, 0, [])
   }

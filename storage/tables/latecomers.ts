@@ -54,6 +54,11 @@ export async function hasLatecomers(table: TableStore, purged: PurgeResult, know
   return false
 }
 
+/** By timestamps alone, without a read. */
+export function mayHaveLatecomers(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): boolean {
+  return newcomersOf(table, purged, known).length > 0
+}
+
 function newcomersOf(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Newcomer[] {
   const memtables = [table.active, ...table.flushing].map((memtable): Newcomer => ({
     high: memtable.lowest.high, low: memtable.lowest.low, mayHave: (high, low) => memtable.index.find(high, low) !== 0, cursor: new MemtableCursor(memtable),

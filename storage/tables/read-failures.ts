@@ -26,6 +26,7 @@ export class ReadFailures {
       if (failed === undefined) continue
       table.sstables = table.sstables.filter((sstable) => sstable !== failed)
       table.hasFilesAside = true
+      table.observed?.lost()
       failed.retire()
     }
   }

@@ -3,11 +3,13 @@ import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import type { EntryObserver } from "../../data/view-groups.ts"
 import { LateWrites } from "./late-writes.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { MemorySpace } from "../memtable/memory-space.ts"
 import { MemtableCursor, MemtableSource } from "../memtable/memtable-source.ts"
 import { Memtable } from "../memtable/memtable.ts"
+import type { Part } from "../memtable/put-update.ts"
 import type { PartitionMerge } from "../merge/partition-merge.ts"
 import type { PartitionCursor } from "../merge/partition-source.ts"
 import { RangeTombstoneCache } from "../merge/range-tombstone-cache.ts"
@@ -19,6 +21,12 @@ import { isWholeRow } from "./whole-row.ts"
 import { WithheldDeletions } from "./withheld-deletions.ts"
 
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
+
+/** Tells an observer what changes in a view (read/observed-entries.ts). */
+export interface Observation extends Pick<EntryObserver, "purged" | "lost"> {
+  /** In the place of `putUpdate`, for the active memtable. */
+  put(bytes: Buffer, mutation: number, update: number, part: Part): void
+}
 
 export class TableStore {
   readonly id: TableId
@@ -46,6 +54,8 @@ export class TableStore {
   readonly late = new LateWrites()
   /** Of views. */
   readonly watches = new RowWatches()
+  /** Of views whose groups have figures. Whoever changes what the table holds, other than by a write, calls `lost`. */
+  observed: Observation | null = null
   /** Rises with each update that is applied. */
   changes = 0
   /** In no memtable and no SSTable, and yet deletions of this table. */
@@ -66,6 +76,8 @@ export class TableStore {
   }
 
   setSchema(schema: TableSchema): void {
+    // Cells of a dropped column vanish from the entries.
+    if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
     this.schema = schema
     this.active.table = schema
     if (this.withheld.memtable !== null) this.withheld.memtable.table = schema
@@ -119,6 +131,7 @@ export class TableStore {
     this.late.clear()
     this.withheld.clear()
     this.watches.all()
+    this.observed?.lost()
     this.changes++
     this.generation++
     return sstables

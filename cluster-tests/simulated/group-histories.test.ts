@@ -1,0 +1,11 @@
+// Random histories of views with aggregates (group-history.ts). A few seeds here; SIMULATION_SEEDS=5000 tries as many.
+import { expect } from "vitest"
+import { GroupHistory } from "./group-history.ts"
+import { forSeeds } from "./seeds.ts"
+
+forSeeds("aggregates after a random history", "cluster-tests/simulated/group-histories.test.ts", 3, async (_seed, environment) => {
+  const history = await GroupHistory.start(environment)
+  await history.run(6000)
+  await history.check()
+  expect(history.recounts).toBeGreaterThan(0)
+})

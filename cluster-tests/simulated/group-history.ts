@@ -1,0 +1,270 @@
+// One random history of views with aggregates. Clients write, and read the views so that replicas keep figures, while links are cut,
+// messages are lost and repeated, nodes die, and tables are flushed, compacted, repaired and truncated. Spans are a few entries long.
+//
+//   - At any moment, on every replica: the figures that it keeps equal a recount of its entries.
+//   - After healing, at every level and as cells expire: each view equals its own query over the base rows, byte for byte.
+import { expect } from "vitest"
+import { liveRows, receivedSpans, sliceOf, stretchOf } from "../../coordinator/groups/figure-messages.ts"
+import { EntryCounter, type Figures } from "../../coordinator/groups/figures.ts"
+import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
+import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
+import { figuresCommand } from "../../cql/select/select-figures.ts"
+import { prefixOf } from "../../cql/select/select-groups.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
+import { clusteringStart } from "../../data/row-format.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { tokenOf } from "../../data/token.ts"
+import { GROUP_LEVEL, groupDepth } from "../../data/view-groups.ts"
+import { Buffer, isPromise } from "../../runtime/pure.ts"
+import type { Random } from "../../runtime/random.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import type { Environment } from "../../simulation/environment.ts"
+import type { SimulatedNode } from "../../simulation/simulated-node.ts"
+import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as flush } from "../../storage/jobs/flush.ts"
+import type { Store } from "../../storage/store.ts"
+
+const VALUES = {
+  p: ["0", "1"], a: ["0", "0", "1"], b: ["0", "1"],
+  n: ["0", "1", "2", "3", "5", "-7", "99", "2147483647"],
+  x: ["0.1", "0.2", "1e100", "-1e100", "3", "5e-324", "-0.0", "1e16"],
+  d: ["1.5", "1.50", "-2", "0.001", "1e3"],
+  t: ["''", "'a'", "'b'", "'c'", "'zz'"],
+} as const
+type Column = keyof typeof VALUES
+
+const GROUPINGS: readonly (readonly Column[])[] = [[], ["a"], ["a"], ["p"], ["a", "b"], ["p", "a"], ["a", "p"]]
+const AGGREGATES = [
+  "count(n)", "sum(n)", "avg(n)", "min(n)", "max(n)", "sum(x)", "avg(x)", "min(x)", "sum(d)", "avg(d)", "max(d)", "min(t)", "max(t)",
+  "sum(q)", "sum(n * x)", "max(n) - min(n)", "max(writetime(t))", "sum(cast(x AS float))",
+]
+const LEVELS = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]
+const ROWS_PER_PARTITION = 24
+const LONGEST_TTL_SECONDS = 12
+
+interface Definition {
+  readonly name: string
+  readonly groupBy: readonly Column[]
+  /** Called v0, v1 and so on. */
+  readonly aggregates: readonly string[]
+  readonly where: readonly string[]
+  /** Groups with fewer rows are not shown. */
+  readonly leastRows: number
+}
+
+export class GroupHistory {
+  /** How often kept figures were compared with a recount. */
+  recounts = 0
+  readonly #cluster: SimulatedCluster
+  readonly #environment: Environment
+  readonly #random: Random
+  readonly #views: readonly Definition[]
+  #timestamp = 1000
+
+  private constructor(cluster: SimulatedCluster, environment: Environment, random: Random) {
+    this.#cluster = cluster
+    this.#environment = environment
+    this.#random = random
+    this.#views = ["early", "late"].map((name) => ({
+      name, groupBy: this.#pick(GROUPINGS), where: this.#pick([[], [], ["n > 0"]]), leastRows: this.#pick([0, 0, 4]),
+      aggregates: ["count(*)", ...AGGREGATES.filter(() => random.below(4) === 0)],
+    }))
+  }
+
+  static async start(environment: Environment): Promise<GroupHistory> {
+    const random = new SimulatedRandom(`groups ${environment.seed}`)
+    const figureSizes = {
+      leafBits: 1 + random.below(2), fanoutBits: 1,
+      entriesPerRead: random.below(3) === 0 ? 5 : 1000, mostBytes: random.below(4) === 0 ? 20_000 : 1 << 20,
+    }
+    const cluster = await environment.start({
+      simulation: { bodies: { flush, compact } }, configure: () => ({ hasViewExtensions: true, figureSizes }),
+    })
+    const history = new GroupHistory(cluster, environment, random)
+    await history.#rows(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
+    await history.#rows("CREATE TABLE k.base (p int, q int, a int, b int, n int, x double, d decimal, t text, PRIMARY KEY (p, q))")
+    for (const view of history.#views) {
+      await history.#rows(createText(view))
+      for (let row = 0; row < ROWS_PER_PARTITION; row++) await history.#rows(history.#statement(true))
+    }
+    return history
+  }
+
+  async run(runMs: number): Promise<void> {
+    const { clock } = this.#cluster.simulation
+    const endMs = clock.monotonicMs() + runMs
+    const repeat = async (pauseMs: number, step: () => Promise<void> | void): Promise<void> => {
+      while (clock.monotonicMs() < endMs) {
+        await step()
+        await clock.sleep(this.#random.float() * pauseMs)
+      }
+    }
+    this.#environment.begin(this.#cluster)
+    await this.#cluster.wait(Promise.all([
+      repeat(80, () => this.#send(this.#statement(this.#random.below(3) === 0))),
+      repeat(500, () => this.#send(`SELECT * FROM k.${this.#pick(this.#views).name}`)),
+      repeat(600, () => this.#recount()),
+      repeat(1000, () => this.#fault()),
+    ]))
+  }
+
+  /** Heals everything, and compares the views with their queries. */
+  async check(): Promise<void> {
+    const cluster = this.#cluster
+    const { nodes } = this.#environment
+    // Requests that are under way end first.
+    await this.#environment.settle(cluster, 12_000)
+    await this.#rows("SELECT * FROM k.base")
+    const owes = ({ views, hints }: SimulatedNode): boolean => views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
+    for (let round = 0; round < 3; round++) {
+      for (let waitedMs = 0; cluster.running.some(owes); waitedMs += 200) {
+        expect(waitedMs, "all is delivered in the end").toBeLessThan(120_000)
+        await cluster.sleep(200)
+      }
+      this.#recount()
+      for (const view of this.#views) await this.#compare(view)
+      for (let row = 0; row < 8; row++) await this.#rows(this.#statement(false))
+      await cluster.sleep(1500)
+    }
+  }
+
+  async #compare(view: Definition): Promise<void> {
+    const { name, groupBy, aggregates, where, leastRows } = view
+    const node = this.#pick(this.#environment.nodes)
+    const groups = groupBy.reduce<string[][]>((all, column) => all.flatMap((key) => [0, 1].map((n) => [...key, `${column} = ${n}`])), [[]])
+    const select = `SELECT ${[...groupBy, ...aggregates.map((_, index) => `v${index}`)].join(", ")} FROM k.${name}`
+    const having = `HAVING count(*) >= ${Math.max(leastRows, Math.sign(groupBy.length))}`
+    const eachGroup = async (text: (key: string[]) => string, level: Consistency): Promise<string[]> => {
+      const rows: string[] = []
+      for (const key of groups) rows.push(...(await this.#rows(text(key), level, node)))
+      return rows.toSorted()
+    }
+    const query = (key: string[]): string =>
+      `SELECT ${[...groupBy, ...aggregates].join(", ")} FROM k.base ${whereText([...key, ...where])} ${having} ALLOW FILTERING`
+    const expected = await eachGroup(query, CONSISTENCY.all)
+    const named = await eachGroup((key) => `${select} ${whereText(key)}`, this.#pick(LEVELS))
+    const scanned = (await this.#rows(select, this.#pick(LEVELS), node, 1 + this.#random.below(3))).toSorted()
+    // Something has expired in between, which happens only so often.
+    if ((await eachGroup(query, CONSISTENCY.all)).join() !== expected.join()) return this.#compare(view)
+    expect({ named, scanned }, createText(view)).toEqual({ named: expected, scanned: expected })
+  }
+
+  #recount(): void {
+    const nowSeconds = Math.floor(this.#cluster.simulation.clock.nowMicros() / 1e6) + this.#pick([0, 0, 0, 0, -2, 3])
+    for (const node of this.#cluster.running) {
+      for (const view of node.metadata.current().schema.table("k", "base")?.views ?? []) {
+        this.recounts += expectRecount(node, view, nowSeconds, this.#random.below(GROUP_LEVEL + 1))
+      }
+    }
+  }
+
+  async #fault(): Promise<void> {
+    const cluster = this.#cluster
+    const { nodes, usual } = this.#environment
+    const { clock, hub } = cluster.simulation
+    const node = this.#pick(nodes)
+    const kind = this.#random.below(21)
+    if (kind < 3) cluster.partition([node], nodes.filter((other) => other !== node))
+    else if (kind < 7) cluster.heal()
+    else if (kind < 9) hub.conditions = { ...usual, delayMaxMs: 200, dropRate: 0.1, duplicateRate: 0.2 }
+    else if (kind < 11) hub.conditions = usual
+    else if (kind < 16) {
+      const store = cluster.node(node).store as Store
+      const { id } = cluster.table("k", this.#pick(this.#views).name)
+      // The process may die meanwhile.
+      store.flush().then(() => (kind < 13 ? undefined : store.compact(id))).catch(() => undefined)
+    } else if (kind < 20) {
+      if (kind < 18) cluster.kill(node)
+      else cluster.powerLoss(node)
+      await clock.sleep(this.#random.float() * 1000)
+      await cluster.startNode(node)
+    } else this.#send("TRUNCATE k.base")
+  }
+
+  #statement(isWholeRow: boolean): string {
+    const random = this.#random
+    const [p, q] = [this.#pick(VALUES.p), random.below(ROWS_PER_PARTITION)]
+    this.#timestamp += random.below(3)
+    const stamp = `USING TIMESTAMP ${this.#timestamp - this.#pick([0, 0, 0, 30])}`
+    const using = random.below(4) === 0 ? `${stamp} AND TTL ${1 + random.below(LONGEST_TTL_SECONDS)}` : stamp
+    const columns = (["a", "b", "n", "x", "d", "t"] as const).filter(() => isWholeRow || random.below(3) === 0)
+    const values = columns.map((column) => (random.below(10) === 0 ? "null" : this.#pick(VALUES[column])))
+    if (isWholeRow) return `INSERT INTO k.base (p, q, ${columns.join(", ")}) VALUES (${p}, ${q}, ${values.join(", ")}) ${using}`
+    if (columns.length === 0) return `DELETE FROM k.base ${stamp} WHERE p = ${p} AND ${this.#pick([`q = ${q}`, `q > ${q} AND q < ${q + 4}`])}`
+    return `UPDATE k.base ${using} SET ${columns.map((column, at) => `${column} = ${values[at]}`).join(", ")} WHERE p = ${p} AND q = ${q}`
+  }
+
+  /** Nobody waits for it, and it may fail. */
+  #send(text: string): void {
+    const node = this.#pick(this.#environment.nodes)
+    if (!this.#cluster.isRunning(node)) return
+    this.#cluster.client(node).query(text, { consistency: this.#pick(LEVELS) }).catch((error: unknown) => {
+      if (!(error instanceof RequestError)) throw error
+    })
+  }
+
+  /** All pages, in hexadecimal. */
+  async #rows(text: string, consistency: Consistency = CONSISTENCY.all, node = 1, pageSize = 100, pagingState: Buffer | null = null): Promise<string[]> {
+    const page = await this.#cluster.wait(this.#cluster.client(node).query(text, { consistency, pageSize, pagingState }))
+    const rows = page.rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" "))
+    return page.pagingState === null ? rows : [...rows, ...(await this.#rows(text, consistency, node, pageSize, page.pagingState))]
+  }
+
+  #pick<T>(from: readonly T[]): T {
+    return from[this.#random.below(from.length)] as T
+  }
+}
+
+function createText({ name, groupBy, aggregates, where, leastRows }: Definition): string {
+  return [
+    `CREATE MATERIALIZED VIEW k.${name} AS SELECT ${aggregates.map((text, index) => `${text} AS v${index}`).join(", ")} FROM k.base`,
+    whereText(where), groupBy.length === 0 ? "" : `GROUP BY ${groupBy.join(", ")}`, leastRows === 0 ? "" : `HAVING v0 >= ${leastRows}`,
+  ].join(" ")
+}
+
+function whereText(relations: readonly string[]): string {
+  return relations.length === 0 ? "" : `WHERE ${relations.join(" AND ")}`
+}
+
+/** Compares the spans of `level` that a node has of each group with what an ordinary read of its store finds. Returns how many groups. */
+function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: number, level: number): number {
+  const counter = EntryCounter.of(view, node.metadata.current().schema)
+  const groups = new Map<string, { readonly command: ReadCommand; readonly recount: Figures }>()
+  let key = Buffer.alloc(0)
+  const reading = node.store.read({ ...wholeTable(view), nowSeconds }, {
+    ...liveRows(() => {}),
+    partition: (_token, bytes) => void (key = Buffer.from(bytes)),
+    row(bytes: Buffer, from) {
+      const prefix = prefixOf(bytes, clusteringStart(from), groupDepth(view))
+      const name = `${key.toString("hex")} ${prefix.toString("hex")}`
+      const group = groups.get(name) ?? { command: figuresCommand(view, { token: tokenOf(key), key, prefix }, nowSeconds), recount: counter.empty() }
+      groups.set(name, group)
+      counter.add(group.recount, key, bytes, from, nowSeconds)
+      return true
+    },
+  })
+  // The disk is slow: the two would not be of one moment.
+  if (isPromise(reading)) {
+    reading.catch(() => undefined)
+    return 0
+  }
+  for (const [name, { command, recount }] of groups) {
+    const kept = counter.empty()
+    let stretch = stretchOf(command)
+    do {
+      const answer = new ResponseWriter()
+      node.coordinator.figures.read({ ...command, slices: [sliceOf(stretch)] }, level, answer)
+      for (const { end, figures } of receivedSpans(answer.out.view())) {
+        kept.merge(counter.read(figures), 1)
+        stretch = { ...stretch, start: end }
+      }
+    } while (stretch.start !== null)
+    expect(textOf(kept), `node ${node.node}, ${view.name}, group ${name}, level ${level}`).toBe(textOf(recount))
+  }
+  return groups.size
+}
+
+function textOf({ rows, fingerprint, states }: Figures): string {
+  return [rows, fingerprint.join(), ...states.map((state) => state.compute()?.join() ?? "null")].join(" ")
+}

@@ -1,0 +1,78 @@
+// The aggregates of a view's definition: what replicas keep figures of (coordinator/groups), in an order that all nodes agree on.
+import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
+import { groupDepth } from "../../data/view-groups.ts"
+import type { Accumulator } from "../functions/accumulators.ts"
+import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { parseStatement } from "../language/parse.ts"
+import { BindVariables } from "../statements/bind-variables.ts"
+import type { CompileContext } from "../statements/term.ts"
+import { TIMELESS } from "../views/computation.ts"
+import { expressionCql, nodesIn } from "../views/expression-tree.ts"
+import { bareColumns, havingOf } from "./select-having.ts"
+import { type Selection, compileSelection } from "./selection.ts"
+
+/** What is known of a whole group without its rows. */
+export interface GroupFigures {
+  readonly rows: number
+  /** One for each of `viewAggregates`. */
+  readonly states: readonly Accumulator[]
+}
+
+/** Gets the answer to a command that asks for figures. Null: there are none, and the group's rows must be read. */
+export interface FiguresSink {
+  figures(figures: GroupFigures | null): void
+}
+
+interface GroupsDefinition {
+  readonly statement: SelectStatement
+  /** What computes each column that readers see. */
+  readonly selectors: ReadonlyMap<string, Selectable>
+  /** Without aliases. */
+  readonly having: readonly GroupCondition[]
+}
+
+const definitions = new WeakMap<ViewGroups, GroupsDefinition>()
+
+/** REQUIRES: the view has groups. */
+export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
+  const groups = view?.groups as ViewGroups
+  let definition = definitions.get(groups)
+  if (definition === undefined) {
+    const having = groups.having === undefined ? "" : ` HAVING ${groups.having}`
+    const statement = parseStatement(`SELECT ${groups.selectors.join(", ")} FROM t${having}`) as SelectStatement
+    const selectors = (statement.selectors as readonly Selector[])
+      .map((selector, index) => ({ ...selector, alias: (groups.columns[index] as ColumnDescriptor).name }))
+    const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
+    definition = { statement, selectors: byName, having: havingOf({ ...statement, selectors }) }
+    definitions.set(groups, definition)
+  }
+  return definition
+}
+
+/** Compiled for the view's entries. All aggregates are native, so their states are Accumulators. REQUIRES: the view has groups. */
+export function viewAggregates(view: TableSchema, schema: Schema): Selection {
+  const context = { schema, keyspace: null, table: view, variables: new BindVariables(), functions: TIMELESS }
+  const { statement, having } = groupsDefinition(view)
+  return compileSelection(view, statement, context, having.map(({ operand }) => operand))
+}
+
+/**
+ * For each aggregate of a SELECT from the view, its index among `viewAggregates`. Null: figures cannot answer, or would be no faster.
+ * REQUIRES: the view has groups.
+ */
+export function figureIndexes(view: TableSchema, asked: Selection, { schema, hidesMasked }: CompileContext): readonly number[] | null {
+  const depth = groupDepth(view)
+  // Each group has one row.
+  if (depth === view.clustering.length) return null
+  // This reader gets aggregates of the masks.
+  if (hidesMasked === true && asked.fetched.some(({ mask }) => mask !== undefined)) return null
+  const kept = viewAggregates(view, schema).aggregates.map(({ node }) => node)
+  // ttl() changes each second.
+  if (kept.flatMap(nodesIn).some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")) return null
+  // Earlier releases allowed `sum(a) + b`, with the b of the group's first row.
+  const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
+  if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
+  const indexes = asked.aggregates.map(({ node }) => kept.map(expressionCql).indexOf(expressionCql(node)))
+  return indexes.includes(-1) ? null : indexes
+}

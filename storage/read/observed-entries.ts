@@ -1,0 +1,131 @@
+// The entries of views for whoever keeps figures of them (data/view-groups.ts): reads within one turn, and each entry as it is
+// before and after a write.
+import { readInt32, readUint32 } from "../../data/bytes.ts"
+import type { ClusteringSlice } from "../../data/read-command.ts"
+import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
+import type { TableId } from "../../data/schema.ts"
+import type { Token } from "../../data/topology.ts"
+import type { EntryChange, EntryObserver, EntryStore } from "../../data/view-groups.ts"
+import { DiskError } from "../../runtime/disk.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { CorruptFileError } from "../directory/errors.ts"
+import { type Part, putUpdate } from "../memtable/put-update.ts"
+import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
+import { PartitionMerge } from "../merge/partition-merge.ts"
+import type { MissingBlock } from "../sstable/sstable.ts"
+import type { ReadFailures } from "../tables/read-failures.ts"
+import type { StoreState } from "../tables/store-state.ts"
+import type { Observation, TableStore } from "../tables/table-store.ts"
+
+export class ObservedEntries implements EntryStore {
+  readonly #pace: StoreState["pace"]
+  readonly #failures: ReadFailures
+  readonly #table: (view: TableId) => TableStore
+  readonly #merge = new PartitionMerge()
+
+  constructor({ pace }: StoreState, failures: ReadFailures, table: (view: TableId) => TableStore) {
+    this.#pace = pace
+    this.#failures = failures
+    this.#table = table
+  }
+
+  observe(view: TableId, observer: EntryObserver): void {
+    const table = this.#table(view)
+    table.observed = new ObservedTable(table, observer, this.#pace)
+  }
+
+  scan(view: TableId, token: Token, key: Buffer, slice: ClusteringSlice, visit: (bytes: Buffer, at: number) => boolean): void {
+    const merge = this.#merge
+    try {
+      begin(merge, this.#table(view), token, key, [slice])
+      while (merge.next()) if (!visit(merge.bytes, merge.at)) break
+    } catch (error) {
+      throw this.#failures.noted(error)
+    } finally {
+      merge.close()
+    }
+  }
+}
+
+class ObservedTable implements Observation {
+  readonly #table: TableStore
+  readonly #observer: EntryObserver
+  readonly #pace: StoreState["pace"]
+  readonly #merge = new PartitionMerge()
+
+  constructor(table: TableStore, observer: EntryObserver, pace: StoreState["pace"]) {
+    this.#table = table
+    this.#observer = observer
+    this.#pace = pace
+  }
+
+  purged(): void {
+    this.#observer.purged()
+  }
+  lost(): void {
+    this.#table.observed = null
+    this.#observer.lost()
+  }
+
+  put(bytes: Buffer, mutation: number, update: number, part: Part): void {
+    const { active, schema } = this.#table
+    const key = bytes.subarray(mutation + MUTATION_KEY_AT, keyEnd(bytes, mutation))
+    const change = this.#announce(key, bytes, update)
+    if (change === null) return putUpdate(active, bytes, mutation, update, part)
+    const item = itemsAt(bytes, update) + 4
+    const clustering = clusteringOf(bytes, item)
+    const token = { high: readInt32(bytes, mutation + MUTATION_TOKEN_AT), low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4) }
+    const slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
+    const before = this.#entry(token, key, slices)
+    putUpdate(active, bytes, mutation, update, part)
+    if (before === undefined) return change.unknown()
+    const isAsWritten = before === null && this.#merge.covering(clustering, 0, clustering.length) === null && schema.dropped === null
+    const after = isAsWritten ? bytes.subarray(item, item + itemSize(bytes, item)) : this.#entry(token, key, slices)
+    if (after === undefined) change.unknown()
+    else change.changed(before, after)
+  }
+
+  /** Not null: the update is one entry, as all that base replicas send, and the observer wants to know what becomes of it. */
+  #announce(key: Buffer, bytes: Buffer, update: number): EntryChange | null {
+    const items = itemsAt(bytes, update)
+    const count = readUint32(bytes, items)
+    let deletesMany = hasPartitionDeletion(bytes, update)
+    for (let left = count, item = items + 4; left > 0 && !deletesMany; left--, item += itemSize(bytes, item)) {
+      if ((itemFlags(bytes, item) & FLAG.range) !== 0) deletesMany = true
+      else if (count === 1) return this.#observer.changing(key, clusteringOf(bytes, item))
+      else this.#observer.changing(key, clusteringOf(bytes, item))?.unknown()
+    }
+    if (deletesMany) this.lost()
+    return null
+  }
+
+  /** A copy. Null: there is none. Undefined: the disk is slow or fails, and a write neither waits nor fails for figures. */
+  #entry(token: Token, key: Buffer, slices: readonly ClusteringSlice[]): Buffer | null | undefined {
+    const merge = this.#merge
+    try {
+      if (this.#table.sstables.length > 0 && this.#pace.shouldWait()) {
+        const missing: MissingBlock[] = []
+        this.#table.addMissing(token.high, token.low, key, slices, false, missing)
+        if (missing.length > 0) return undefined
+      }
+      begin(merge, this.#table, token, key, slices)
+      return merge.next() ? Buffer.from(merge.bytes.subarray(merge.at, merge.end)) : null
+    } catch (error) {
+      // The read that counts the entry again meets the failure too, and reports it.
+      if (error instanceof DiskError || error instanceof CorruptFileError) return undefined
+      throw error
+    } finally {
+      merge.close()
+    }
+  }
+}
+
+function begin(merge: PartitionMerge, table: TableStore, token: Token, key: Buffer, slices: readonly ClusteringSlice[]): void {
+  merge.open(table.schema)
+  table.addSources(merge, token.high, token.low, key, slices)
+  merge.begin(slices, false, table.tombstones)
+}
+
+function clusteringOf(bytes: Buffer, item: number): Buffer {
+  return bytes.subarray(clusteringStart(item), clusteringEnd(bytes, item))
+}
