@@ -108,7 +108,7 @@ async function measure(nodes: readonly ServerProcess[], workload: Workload, shap
 }
 
 /** Polls the nodes' own figure of view updates that are not delivered. */
-async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promise<void> {
+export async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promise<void> {
   for (;;) {
     const owed = await Promise.all(nodes.map(async ({ address }) => {
       const health = (await (await fetch(`http://${address}:${ADMIN_PORT}/health`)).json()) as { readonly pendingViewUpdates: number }
@@ -119,7 +119,7 @@ async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promise<void
   }
 }
 
-function allCpuUs(nodes: readonly ServerProcess[]): number {
+export function allCpuUs(nodes: readonly ServerProcess[]): number {
   return nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
 }
 
@@ -129,12 +129,12 @@ async function createSchema(node: ServerProcess): Promise<void> {
   connection.close()
 }
 
-function addressAfter(first: string, count: number): string {
+export function addressAfter(first: string, count: number): string {
   const parts = first.split(".")
   return [...parts.slice(0, 3), Number(parts[3]) + count].join(".")
 }
 
-function target(nodes: readonly ServerProcess[]): { address: string; port: number; pid: number; others: { address: string; pid: number }[] } {
+export function target(nodes: readonly ServerProcess[]): { address: string; port: number; pid: number; others: { address: string; pid: number }[] } {
   const [first, ...others] = nodes as [ServerProcess, ...ServerProcess[]]
   return { address: first.address, port: first.port, pid: first.pid, others: others.map(({ address, pid }) => ({ address, pid })) }
 }

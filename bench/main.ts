@@ -8,6 +8,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
   start: async () => (await import("./start.ts")).benchStart(3),
   storage: async (args) => (await import("./storage.ts")).benchStorage(args),
+  views: async (args) => (await import("./views.ts")).benchViews(args),
 }
 
 const [name = "", ...args] = process.argv.slice(2)
