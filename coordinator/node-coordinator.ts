@@ -52,6 +52,7 @@ export interface CopyTime {
 export class NodeCoordinator implements Coordinator {
   /** See requests/mutation-size.ts. */
   readonly maxMutationBytes: number
+  readonly timeouts: CoordinatorDeps["timeouts"]
   readonly tracing: CurrentTrace
   readonly traceParts: TraceParts
   /** For writes whose client gave none. */
@@ -83,6 +84,7 @@ export class NodeCoordinator implements Coordinator {
     this.#clock = deps.clock
     this.#reportBug = deps.reportBug
     this.maxMutationBytes = deps.maxMutationBytes
+    this.timeouts = deps.timeouts
     this.#requests = new RequestTable(deps.clock, deps.reportBug, deps.random.child("requests").uint32())
     this.#speculations = new RequestTable(deps.clock, deps.reportBug, 0)
     const view = new ClusterView(deps.self, deps.metadata, deps.liveness)
@@ -112,6 +114,9 @@ export class NodeCoordinator implements Coordinator {
     this.#paxos = new PaxosProposer(deps, view, this.#requests, this.#writes, this, new PaxosReplica(deps, this.timestamps), this.timestamps)
   }
 
+  get batchReplay(): BatchLog["replay"] {
+    return this.#batches.replay
+  }
   /** Requests in flight to other nodes. */
   get inFlight(): number {
     return this.#requests.size

@@ -3,7 +3,7 @@
 import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
 import { hostname } from "node:os"
-import { text } from "node:stream/consumers"
+import { buffer, text } from "node:stream/consumers"
 import type { IncomingMessage, Server, ServerResponse } from "node:http"
 import { createServer } from "../runtime/real/http.ts"
 import type { Log } from "./log.ts"
@@ -12,6 +12,11 @@ import { answerPage } from "./page/page-http.ts"
 import { SnapshotError } from "../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
+
+/** A mutation of the largest size, and a schema, fit. */
+const MAX_BODY_BYTES = 64 * 1024 * 1024
+/** Asked many times a second. */
+const UNLOGGED = new Set(["repairprogress", "backupread", "restorerows"])
 
 export interface TestingState {
   /** Throws an Error that says what is wrong with the text. */
@@ -32,6 +37,8 @@ export interface AdminState {
   /** Null on nodes that were not started for testing. */
   readonly testing: TestingState | null
   readonly operations: OperationParts
+  /** The operations of controls/controls.ts; null: there is no such one. */
+  control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null>
   metrics(): string
 }
 
@@ -94,11 +101,15 @@ function isOwnName(host: string): boolean {
 function operate(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
   const verb = url.pathname.slice("/operations/".length)
   const operation = Object.hasOwn(OPERATIONS, verb) ? OPERATIONS[verb] : undefined
-  if (operation === undefined) return send(response, 404, { error: `known operations: ${Object.keys(OPERATIONS).join(", ")}` })
   if (request.method !== "POST") return send(response, 405, { error: "POST" })
-  // Asked several times a second while a repair goes on.
-  if (verb !== "repairprogress") log.info(`Operation: ${verb} ${url.searchParams.toString()}`)
-  new Promise<Answer>((resolve) => resolve(operation(state.operations, url.searchParams))).then((result) => send(response, 200, result)).catch(
+  const isBounded = request.headers["transfer-encoding"] === undefined && Number(request.headers["content-length"] ?? 0) <= MAX_BODY_BYTES
+  if (!isBounded) return send(response, 413, { error: `a body says its length, which is at most ${MAX_BODY_BYTES}` })
+  if (!UNLOGGED.has(verb)) log.info(`Operation: ${verb} ${url.searchParams.toString()}`)
+  const run = async (): Promise<void> => {
+    const result = await (operation?.(state.operations, url.searchParams) ?? state.control(verb, url.searchParams, await buffer(request)))
+    send(response, result === null ? 404 : 200, result ?? { error: `there is no operation ${verb}: nodetool --help lists them` })
+  }
+  run().catch(
     (error: unknown) => {
       // What the user can do nothing about belongs in the log as well.
       const isExpected = error instanceof OperationError || error instanceof SnapshotError

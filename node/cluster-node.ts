@@ -111,6 +111,7 @@ function startAdmin(parts: NodeParts, faults: FaultSwitch | null, { histogram: e
       setFaults: (text) => faults.set(text), watch: () => watchNode(parts), findKey: (table, key) => findKey(parts, table, key), dataDirectory: config.dataDirectory,
     },
     operations: operationParts(parts),
+    control: async (...request) => (await import("./controls/controls.ts")).runControl(parts, ...request),
     metrics: () => nodeMetrics({
       system: parts.system, errors: parts.protocol.errors, connections: parts.protocol.connectionCount, eventLoopDelay, unexpectedExceptions: parts.bugs.count,
       pendingHintBytes: pendingHintBytes(parts), phi: (node) => parts.heartbeats.phi(node),

@@ -42,6 +42,8 @@ export class Heartbeats implements Liveness {
   readonly #loads = new Map<number, number>()
   /** Bytes of tables' files on this node's disk, for others to know. */
   ownLoad = 0
+  /** An operator wants the others to take this node for down. */
+  isSilent = false
   #timer: Timer | null = null
   #lastBeatMs = NaN
 
@@ -88,8 +90,13 @@ export class Heartbeats implements Liveness {
     this.#lastBeatMs = NaN
   }
 
+  get isBeating(): boolean {
+    return this.#timer !== null && !this.isSilent
+  }
+
   /** A heartbeat to everybody now: also how others learn at once that an epoch has been applied. */
   beat(): void {
+    if (this.isSilent) return
     const { term, leader, index } = this.#events.pulse()
     const out = this.#router.begin(VERB.heartbeat, 0, 0)
     out.uint32(term)

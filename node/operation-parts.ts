@@ -24,6 +24,7 @@ function controlsOf(parts: NodeParts): NodeControls {
   return {
     timeouts: parts.timeouts,
     isBinaryOpen: () => parts.isBinaryOpen,
+    isGossipActive: () => parts.heartbeats.isBeating,
     openBinary: async () => {
       // Else a node that drains, or whose disk has failed, would take clients again.
       if (!parts.isReady) throw new OperationError("The node does not serve clients: it starts, stops, or its disk has failed")

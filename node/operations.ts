@@ -105,7 +105,7 @@ export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable
 }
 
 /** The tables named, `keyspace` alone: all of it, neither: all of the user's. */
-function chosenTables({ schema }: OperationParts, parameters: URLSearchParams): TableSchema[] {
+export function chosenTables({ schema }: Pick<OperationParts, "schema">, parameters: URLSearchParams): TableSchema[] {
   const keyspace = parameters.get("keyspace")
   if (keyspace === null) return [...schema().keyspaces.values()].filter(({ name }) => !isSystem(name)).flatMap(storedTablesOf)
   const found = schema().keyspaces.get(keyspace)

@@ -8,10 +8,12 @@ import type { RunningCompaction } from "../data/local-store.ts"
 import type { TableDescriptor, TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import type { CacheFigures } from "./sstable/block-cache.ts"
+import type { CompactionOptions } from "./compaction/compaction-options.ts"
 import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
 import { mutationsOf } from "./snapshot-rows.ts"
 import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
+import { optionsOf } from "./tables/compactor.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
@@ -101,6 +103,19 @@ export class StoreOperations {
   /** Paths of the table's files that may hold the token, newest first. */
   sstablesWith(table: TableId, { high, low }: Token): string[] {
     return this.#table(table).sstables.filter(({ filter }) => filter.mayContain(high, low)).map(({ path }) => path)
+  }
+
+  get compactor(): TableFiles["compactor"] {
+    return this.#files.compactor
+  }
+  compactionOptions(table: TableId): CompactionOptions {
+    return optionsOf(this.#table(table))
+  }
+  /** Until the store is closed. REQUIRES: the options are valid. */
+  overrideCompaction(id: TableId, options: Readonly<Record<string, string>>): void {
+    const table = this.#table(id)
+    table.compactionOverrides = { ...table.compactionOverrides, ...options }
+    this.#files.altered(table)
   }
 
   runningCompactions(): RunningCompaction[] {

@@ -5,7 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 import type { Client } from "cassandra-driver"
-import { afterAll, beforeAll, expect, test } from "vitest"
+import { afterAll, beforeAll, expect, test, vi } from "vitest"
+import { runNodetool } from "../../node/nodetool/nodetool.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 
 const LAUNCHER = resolve(import.meta.dirname, "../../node/launch.mjs")
@@ -164,4 +165,22 @@ test("the commands of the manual run as they are printed", async () => {
     const { code, out } = await nodetool(...words)
     expect({ command, code, out }).toMatchObject({ code: 0 })
   }
+})
+
+test("a session with the controls", async () => {
+  const { address, dataDirectory } = cluster.local.node(1)
+  let session = ""
+  const spies = [process.stdout, process.stderr].map((stream) => vi.spyOn(stream, "write").mockImplementation((text) => Boolean((session += String(text)))))
+  const golden = join(import.meta.dirname, "testdata/nodetool-controls.txt")
+  for (const [line, words] of readFileSync(golden, "utf8").matchAll(/^\$ (.*)\n/gm)) {
+    session += line
+    // In this process: one for each command would take ten times as long.
+    await runNodetool(["-h", address, ...words!.split(" ")])
+    if (process.exitCode) session += `(exit code ${process.exitCode})\n`
+    process.exitCode = 0
+  }
+  for (const spy of spies) spy.mockRestore()
+  await expect(session).toMatchFileSnapshot(golden)
+  await (await cluster.client(1)).execute("DROP TABLE ks.pair")
+  expect(readFileSync(`${dataDirectory}/audit.log`, "utf8")).toMatch(/^user:anonymous\|.*category:DDL\|operation:DROP TABLE ks.pair\n$/)
 })

@@ -44,7 +44,7 @@ export class BatchLog {
   readonly #ids: TimeUuids
   /** Batches whose coordinator is this node and still at work. */
   readonly #open = new Set<string>()
-  readonly #replay: BatchReplay
+  readonly replay: BatchReplay
 
   constructor(deps: CoordinatorDeps, view: ClusterView, writes: WritePath, coordinator: Coordinator) {
     this.#deps = deps
@@ -52,11 +52,11 @@ export class BatchLog {
     this.#writes = writes
     this.#coordinator = coordinator
     this.#ids = new TimeUuids(deps.clock, deps.random.child("batch log"))
-    this.#replay = new BatchReplay(deps, view, coordinator, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
+    this.replay = new BatchReplay(deps, view, coordinator, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
   }
 
   stop(): void {
-    this.#replay.stop()
+    this.replay.stop()
   }
 
   /** The bytes are copied before this returns. `readAt`: as Coordinator.write. */

@@ -26,6 +26,10 @@ const MIN_GRACE_SECONDS = 60
 const DOING = "batches whose coordinator is gone"
 
 export class BatchReplay {
+  /** Of what is written again; 0: no limit. */
+  bytesPerSecond = 0
+  /** From when on that limit lets the next batch go. */
+  #nextMs = 0
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
   readonly #coordinator: Coordinator
@@ -51,7 +55,7 @@ export class BatchReplay {
 
   #schedule(): void {
     this.#timer = this.#deps.clock.after(INTERVAL_MS, () => {
-      this.#replay().then(
+      this.replay().then(
         () => {
           if (!this.#stopped) this.#schedule()
         },
@@ -64,7 +68,8 @@ export class BatchReplay {
     })
   }
 
-  async #replay(): Promise<void> {
+  /** One look at all batches. Two at a time do no harm: replay is idempotent. */
+  async replay(): Promise<void> {
     const table = this.#view.snapshot().schema.table("system", "batches")
     if (table?.kind !== "table") return
     let after: ReadCommand["after"] = null
@@ -84,8 +89,16 @@ export class BatchReplay {
       if (this.#stopped) return
       const ageMs = (clock.nowMicros() - ballotOfUuid(batch.id).micros) / 1000
       if (ageMs < 2 * timeouts.writeMs || this.#isAtWork(batch.id)) continue
+      if (this.bytesPerSecond > 0) await this.#pace(batch)
       if (await this.#write(batch, ageMs)) this.#remove(batch.id)
     }
+  }
+
+  #pace({ mutations }: LoggedBatch): Promise<void> {
+    const { clock } = this.#deps
+    const waitMs = Math.max(0, this.#nextMs - clock.monotonicMs())
+    this.#nextMs = clock.monotonicMs() + waitMs + (1000 * mutations.reduce((sum, { length }) => sum + length, 0)) / this.bytesPerSecond
+    return clock.sleep(waitMs)
   }
 
   /** True when every mutation that still counts is at quorums of its replicas. */

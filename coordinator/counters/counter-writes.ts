@@ -101,9 +101,10 @@ export class CounterWrites {
     }
     const request = new LedElsewhere(consistency, required, completion)
     const { router, timeouts } = this.#deps
-    this.#requests.add(request, timeouts.writeMs)
+    const timeoutMs = timeouts.counterWriteMs ?? timeouts.writeMs
+    this.#requests.add(request, timeoutMs)
     try {
-      const out = router.begin(VERB.counterWrite, 0, request.requestId, timeouts.writeMs)
+      const out = router.begin(VERB.counterWrite, 0, request.requestId, timeoutMs)
       out.uint32(requiredEpoch(mutation, snapshot, placement))
       out.uint8(consistency)
       out.bytes(mutation)

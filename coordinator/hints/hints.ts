@@ -60,6 +60,10 @@ const MAX_WINDOW_MS = 3 * 60 * 60 * 1000
 const INTERVAL_MS = 1000
 
 export class Hints implements HintSink {
+  /** An operator's switches: new hints are kept; none is delivered. */
+  isEnabled = true
+  isPaused = false
+  #truncations = 0
   readonly #options: HintsOptions
   readonly #peers = new Map<NodeId, PeerHints>()
   readonly #dirty = new Set<PeerHints>()
@@ -90,7 +94,7 @@ export class Hints implements HintSink {
 
   add(node: NodeId, mutation: Buffer, madeAt: Epoch): boolean {
     const { clock, maxBytesPerPeer = MAX_BYTES_PER_PEER, maxWindowMs = MAX_WINDOW_MS } = this.#options
-    if (this.#stopped) return false
+    if (this.#stopped || !this.isEnabled) return false
     const peer = this.#peer(node)
     const nowMicros = clock.nowMicros()
     if (peer.bytes + mutation.length > maxBytesPerPeer || nowMicros - Math.max(peer.oldestMicros, peer.heardAtMicros) > maxWindowMs * 1000) return false
@@ -159,7 +163,7 @@ export class Hints implements HintSink {
   /** Delivers from now on. */
   start(deliver: DeliverHint): void {
     const { disk, clock, metadata, log, diskFailed, pace = NO_PACE } = this.#options
-    this.#delivery = new HintDelivery({ disk, clock, metadata, log, diskFailed, deliver, pace, writeOut: () => this.writeOut(), isStopped: () => this.#stopped })
+    this.#delivery = new HintDelivery({ disk, clock, metadata, log, diskFailed, deliver, pace, writeOut: () => this.writeOut(), isStopped: () => this.#isHalted })
     this.#tick()
   }
 
@@ -169,6 +173,19 @@ export class Hints implements HintSink {
     if (peer === undefined) return
     peer.pausedUntilMs = 0
     this.#begin(peer)
+  }
+
+  get #isHalted(): boolean {
+    return this.#stopped || this.isPaused || this.#truncations > 0
+  }
+
+  /** Throws away what is kept for a peer; null: for all. Waits for the hints that are on their way. */
+  async truncate(node: NodeId | null): Promise<void> {
+    const chosen = (): PeerHints[] => [...this.#peers.values()].filter((peer) => node === null || peer.node === node)
+    this.#truncations++
+    while (!this.#stopped && chosen().some(({ isDelivering }) => isDelivering)) await this.#options.clock.sleep(10)
+    this.#truncations--
+    for (const peer of chosen()) this.#forget(peer)
   }
 
   /** Bytes kept for a peer. */
@@ -235,7 +252,7 @@ export class Hints implements HintSink {
     this.#timer = clock.after(intervalMs, () => this.#tick())
   }
 
-  /** The node has left the cluster. */
+  /** The node has left the cluster, or an operator gives its hints up. */
   #forget(peer: PeerHints): void {
     if (peer.isDelivering || nodesUnknown(this.#options.metadata)) return
     this.writeOut()
@@ -253,7 +270,7 @@ export class Hints implements HintSink {
 
   #begin(peer: PeerHints): void {
     const delivery = this.#delivery
-    if (this.#stopped || delivery === null || peer.isDelivering || peer.isEmpty || !this.#options.liveness.isAlive(peer.node)) return
+    if (this.#isHalted || delivery === null || peer.isDelivering || peer.isEmpty || !this.#options.liveness.isAlive(peer.node)) return
     if (this.#options.clock.monotonicMs() < peer.pausedUntilMs) return
     peer.isDelivering = true
     void delivery.deliverAll(peer).finally(() => {

@@ -67,7 +67,7 @@ export class IndexBuilder {
     let isBuilt = false
     while (!this.#stopped) {
       try {
-        isBuilt ||= await this.#build(id)
+        isBuilt ||= await this.build(id)
         if (isBuilt && this.#find(id) !== null) await metadata.propose({ kind: "viewBuild", view: id, node: self, status: "SUCCESS" })
         break
       } catch (error) {
@@ -88,7 +88,7 @@ export class IndexBuilder {
   }
 
   /** False when the index is dropped, or this node stopped, meanwhile. */
-  async #build(id: TableId): Promise<boolean> {
+  async build(id: TableId): Promise<boolean> {
     const { clock, log } = this.#options
     // Whoever asked for the index, and the store, come first.
     await clock.sleep(PAUSE_MS)

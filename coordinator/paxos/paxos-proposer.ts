@@ -36,7 +36,7 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion, Coordinator } from "../requests/coordinator.ts"
-import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
@@ -60,7 +60,6 @@ import { type Effect, ProposerRound } from "./proposer-round.ts"
 import { untilDurable } from "./until-durable.ts"
 import { isAlone, ownedSince, participantsOf } from "./voters.ts"
 
-export const CAS_CONTENTION_MS = 1000
 const MAX_BACKOFF_MS = 100
 
 /** How a round may end. */
@@ -178,7 +177,7 @@ export class PaxosProposer {
 
   /** Proposers of this node do not contend with each other: they wait. Resolves with what was decided for this one. */
   #run(table: TableSchema, key: Buffer, serial: Consistency, commit: Consistency | null, decide: Attempt["decide"], trace: Trace | null): Promise<Decided> {
-    const untilMs = this.#deps.clock.monotonicMs() + CAS_CONTENTION_MS
+    const untilMs = this.#deps.clock.monotonicMs() + (this.#deps.timeouts.casContentionMs ?? CAS_CONTENTION_MS)
     const attempt: Attempt = { table, key, serial, commit, decide, own: new OwnProposals(), newest: null, contentions: 0, required: 0, untilMs, trace }
     return this.#queue.run(table.id, key, async () => {
       try {

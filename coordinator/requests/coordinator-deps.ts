@@ -17,6 +17,16 @@ export interface CoordinatorTimeouts {
   readonly readMs: number
   readonly rangeMs: number
   readonly writeMs: number
+  /** These three may be left out: see `allTimeouts`. */
+  readonly counterWriteMs?: number
+  readonly casContentionMs?: number
+  readonly truncateMs?: number
+}
+
+export const CAS_CONTENTION_MS = 1000
+
+export function allTimeouts(given: CoordinatorTimeouts): Required<CoordinatorTimeouts> {
+  return { counterWriteMs: given.writeMs, casContentionMs: CAS_CONTENTION_MS, truncateMs: 60_000, ...given }
 }
 
 export const DEFAULT_TIMEOUTS: CoordinatorTimeouts = { readMs: 5_000, rangeMs: 10_000, writeMs: 2_000 }

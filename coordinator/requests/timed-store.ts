@@ -12,6 +12,7 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
+import { mutationKey } from "../../data/mutation.ts"
 import { firstTable, tablesOf } from "../../data/mutation-updates.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -38,6 +39,8 @@ export class TableFigures {
 }
 
 export class TimedStore implements LocalStore {
+  /** Told of every partition that is read by its key or written, while an operator samples them. */
+  sample: ((table: TableId, key: Uint8Array, isWrite: boolean) => void) | null = null
   readonly #store: LocalStore
   readonly #clock: Clock
   readonly #byTable = new Map<TableId, TableFigures>()
@@ -84,6 +87,7 @@ export class TimedStore implements LocalStore {
   }
 
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, patienceMs: number): Maybe<LogPosition> {
+    if (this.sample !== null) for (const table of tablesOf(bytes)) this.sample(table, mutationKey(bytes), true)
     const histogram = this.#of(firstTable(bytes)).latencies[OPERATION.write]
     if (bytes[UPDATES_AT + 1] !== 1 || bytes[UPDATES_AT] !== 0) this.#countOthers(bytes)
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
@@ -105,6 +109,7 @@ export class TimedStore implements LocalStore {
   }
 
   #read(command: ReadCommand, sink: RowSink): Maybe<void> {
+    if (this.sample !== null && command.target.kind === "partition") this.sample(command.table.id, command.target.key, false)
     const figures = this.#of(command.table.id)
     const histogram = figures.latencies[command.target.kind === "range" ? OPERATION.scan : OPERATION.read]
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
@@ -129,7 +134,7 @@ export class TimedStore implements LocalStore {
 
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const histogram = this.#of(read.table.id).latencies[OPERATION.read]
-    if (this.#store.readDirect === undefined || histogram.count % OPERATIONS_PER_COUNTING === 0) return false
+    if (this.#store.readDirect === undefined || this.sample !== null || histogram.count % OPERATIONS_PER_COUNTING === 0) return false
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
       const isRead = this.#store.readDirect(read, sink)
       if (isRead) histogram.skip()

@@ -8,6 +8,7 @@ import { type ClusterMetadata, MetadataUnavailableError, type Snapshot, StaleSch
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import { guardSchema } from "../guardrails/schema-guardrails.ts"
+import { allTimeouts } from "../requests/coordinator-deps.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Access } from "./access.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
@@ -20,12 +21,11 @@ export interface SchemaExecutionDeps {
   readonly access: Access | null
   /** Absent: none. */
   readonly guardrails?: GuardrailSettings
-  readonly coordinator: Pick<NodeCoordinator, "quorumUnavailable" | "isAppliedByQuorums">
+  readonly coordinator: Pick<NodeCoordinator, "quorumUnavailable" | "isAppliedByQuorums" | "timeouts">
 }
 
 /** How long a DDL answer waits for nodes that are up but behind. */
 const APPLY_TIMEOUT_MS = 10_000
-const TRUNCATE_TIMEOUT_MS = 60_000
 const MAX_ATTEMPTS = 20
 const RETRY_MS = 20
 /** How long ALTER KEYSPACE waits for the one before it. */
@@ -94,7 +94,7 @@ export async function executeTruncate(deps: SchemaExecutionDeps, { table }: Trun
   const { id, keyspace, name } = table
   const unavailable = coordinator.quorumUnavailable(keyspace)
   if (unavailable !== null) throw unavailable
-  const deadlineMs = clock.monotonicMs() + TRUNCATE_TIMEOUT_MS
+  const deadlineMs = clock.monotonicMs() + allTimeouts(coordinator.timeouts).truncateMs
   try {
     const epoch = await metadata.propose({ kind: "truncate", table: id })
     for (;;) {

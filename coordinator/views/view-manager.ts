@@ -138,6 +138,11 @@ export class ViewManager {
     this.#outbox.nodeUp(node)
   }
 
+  /** Writes the entries of all rows again, while the index is in use. `id`: of its hidden table. */
+  async rebuildIndex(id: TableId): Promise<void> {
+    await this.#indexBuilder.build(id)
+  }
+
   stop(): void {
     this.#unsubscribe?.()
     this.#builder.stop()

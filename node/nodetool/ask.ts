@@ -8,7 +8,11 @@ export interface Target {
 
 export type Parameters = readonly (readonly [string, string])[]
 
-export type Ask = (verb: string, parameters: Parameters) => Promise<Record<string, unknown>>
+export interface Ask {
+  (verb: string, parameters: Parameters): Promise<Record<string, unknown>>
+  /** Text for people, which --format leaves out. */
+  print(text: string): void
+}
 
 export function tableParameters(keyspace: string | undefined, tables: readonly string[]): Parameters {
   return [...(keyspace === undefined ? [] : [["keyspace", keyspace] as const]), ...tables.map((table) => ["table", table] as const)]
@@ -17,22 +21,22 @@ export function tableParameters(keyspace: string | undefined, tables: readonly s
 export class UsageError extends Error {}
 
 /** Throws with the node's words when it refuses. By node:http: `fetch` alone takes as long to load as the rest of the command. */
-export async function askNode({ host, port }: Target, verb: string, parameters: Parameters): Promise<Record<string, unknown>> {
+export async function askNode({ host, port }: Target, verb: string, parameters: Parameters, body?: Buffer): Promise<Record<string, unknown>> {
   const query = new URLSearchParams(parameters.map(([name, value]): [string, string] => [name, value]))
-  const { status, text } = await post({ host, port, path: `/operations/${verb}?${query.toString()}` })
+  const { status, text } = await post({ host, port, path: `/operations/${verb}?${query.toString()}` }, body)
   const answer = JSON.parse(text) as Record<string, unknown>
   if (status === 200) return answer
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
 }
 
-function post({ host, port, path }: Target & { readonly path: string }): Promise<{ readonly status: number; readonly text: string }> {
+function post({ host, port, path }: Target & { readonly path: string }, body?: Buffer): Promise<{ readonly status: number; readonly text: string }> {
   const token = process.env["BELVEDERE_ADMIN_TOKEN"]
   return new Promise((resolve, reject) => {
     const refused = (error: Error): void => reject(new Error(`Failed to connect to '${host}:${port}' - ${error.message}`))
     request({ host, port, path, method: "POST", headers: token === undefined ? {} : { authorization: `Bearer ${token}` } }, (response) => {
       const parts: Buffer[] = []
       response.on("data", (part: Buffer) => parts.push(part)).on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() })).on("error", refused)
-    }).on("error", refused).end()
+    }).on("error", refused).end(body)
   })
 }
 

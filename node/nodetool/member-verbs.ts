@@ -1,6 +1,6 @@
 // The members of the cluster: who they are, and their coming and going.
 import type { Command } from "commander"
-import { type Ask, type Parameters, run } from "./ask.ts"
+import { type Ask, type Parameters, UsageError, run } from "./ask.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -37,9 +37,14 @@ export function addMemberVerbs(tool: Command, ask: Ask): void {
     )
   tool
     .command("removenode <host>")
-    .description("remove a dead node by its host id; others copy what it had")
+    .description("remove a dead node by its host id; others copy what it had. `removenode status` prints whose removal goes on")
     .action((host: string) =>
       run(async () => {
+        if (host === "force") throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
+        if (host === "status") {
+          const removed = (await membersOf([])).find(({ state, isUp }) => state === "leaving" && !isUp)
+          return ask.print(`RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`)
+        }
         await ask("removenode", [["host", host]])
         while ((await membersOf([])).some(({ hostId, address }) => hostId === host || address === host)) await new Promise((resolve) => setTimeout(resolve, POLL_MS))
       }),

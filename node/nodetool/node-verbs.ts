@@ -35,9 +35,9 @@ function addControls(tool: Command, ask: Ask): void {
   addReport<{ probability: number }>(tool, ask, { name: "gettraceprobability", description: "print which part of all requests is traced" },
     ({ probability }) => `Current trace probability: ${Number.isInteger(probability) ? probability.toFixed(1) : probability}\n`)
   tool.command("settraceprobability <probability>").description("trace a part of all requests, from 0 to 1").action((probability: string) => run(() => ask("settraceprobability", [["probability", probability]])))
-  addReport<{ type: string; timeoutMs: number }>(tool, ask, { name: "gettimeout <type>", description: "print a timeout: read, range or write", parameters: ([type = ""]) => [["type", type]] },
+  addReport<{ type: string; timeoutMs: number }>(tool, ask, { name: "gettimeout <type>", description: "print a timeout: read, range, write, counterwrite, cascontention or truncate", parameters: ([type = ""]) => [["type", type]] },
     ({ type, timeoutMs }) => `Current timeout for type ${type}: ${timeoutMs} ms\n`)
-  tool.command("settimeout <type> <milliseconds>").description("change a timeout until the node is started again: read, range or write")
+  tool.command("settimeout <type> <milliseconds>").description("change a timeout until the node is started again")
     .action((type: string, timeout: string) => run(() => ask("settimeout", [["type", type], ["timeout", timeout]])))
 }
 
@@ -98,6 +98,7 @@ function poolForm({ pools, dropped }: PoolStats): unknown {
 }
 
 interface ListedClient {
+  readonly user: string
   readonly address: string
   readonly protocolVersion: number
   readonly driverName: string | null
@@ -120,5 +121,6 @@ function clientText(clients: readonly ListedClient[], { all, byProtocol }: Clien
     `/${client.address}`, String(client.protocolVersion), client.driverName ?? "undefined", client.driverVersion ?? "undefined", client.keyspace ?? "", String(client.requests ?? 0),
   ])
   const list = rows.length === 0 ? "" : `${columns([["Address", "Version", "Driver-Name", "Driver-Version", "Keyspace", "Requests"], ...rows])}\n\n`
-  return `${list}Total connected clients: ${clients.length}\n\nUser Connections\n${clients.length === 0 ? "" : `anonymous ${clients.length}\n`}`
+  const users = [...Map.groupBy(clients, ({ user }) => user)].map(([user, { length }]) => `${user} ${length}\n`)
+  return `${list}Total connected clients: ${clients.length}\n\nUser Connections\n${users.join("")}`
 }

@@ -4,10 +4,12 @@ import { Command, Option } from "commander"
 import { DEFAULTS } from "../config.ts"
 import { type Ask, type Target, askNode, usageText } from "./ask.ts"
 import { addClusterVerbs } from "./cluster-verbs.ts"
+import { addControlVerbs } from "./control-verbs.ts"
 import { addMemberVerbs } from "./member-verbs.ts"
 import { addNodeVerbs } from "./node-verbs.ts"
 import { addOwnershipVerbs } from "./ownership-verbs.ts"
 import { addRepairVerb } from "./repair-verb.ts"
+import { type Format, formatted } from "./report.ts"
 import { addSnapshotVerbs } from "./snapshot-verbs.ts"
 import { addStatisticsVerbs } from "./statistics-verbs.ts"
 import { addTableVerbs } from "./table-verbs.ts"
@@ -15,6 +17,7 @@ import { addTableVerbs } from "./table-verbs.ts"
 /** Short options of several letters, which only nodetool has. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
   "-kt": "--kt-list", "-ks": "--keyspace", "-sf": "--skip-flush", "-pw": "--password", "-pwf": "--password-file", "-pp": "--print-port",
+  "-id": "--compaction-id",
   "-full": "--full", "-pr": "--partitioner-range", "-st": "--start-token", "-et": "--end-token",
 }
 
@@ -40,7 +43,13 @@ function nodetoolCommand(): Command {
     .helpOption("--help")
     .configureOutput({ writeErr: (text) => process.stdout.write(text), outputError: (text, write) => write(usageText(text.trim().replace(/^error: /, ""))) })
     .enablePositionalOptions()
-  const ask: Ask = async (verb, parameters) => askNode(tool.opts<Target>(), verb, parameters)
+  let format: Format | undefined
+  let last: Record<string, unknown> | null = null
+  const ask: Ask = async (verb, parameters) => {
+    last = null
+    return (last = await askNode(tool.opts<Target>(), verb, parameters))
+  }
+  ask.print = (text) => void (format === undefined && process.stdout.write(text))
   addTableVerbs(tool, ask)
   addSnapshotVerbs(tool, ask)
   addMemberVerbs(tool, ask)
@@ -49,5 +58,13 @@ function nodetoolCommand(): Command {
   addNodeVerbs(tool, ask)
   addRepairVerb(tool, ask)
   addOwnershipVerbs(tool, ask)
+  addControlVerbs(tool, ask)
+  // Commands that are more than one question and its answer print the node's last answer.
+  for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {
+    command
+      .addOption(new Option("-F, --format <format>", "output format").choices(["json", "yaml"]))
+      .hook("preAction", () => void (format = command.opts<{ format?: Format }>().format))
+      .hook("postAction", async () => void (format !== undefined && last !== null && process.stdout.write(await formatted(last, format))))
+  }
   return tool
 }

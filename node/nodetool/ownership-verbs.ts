@@ -32,7 +32,7 @@ export function addOwnershipVerbs(tool: Command, ask: Ask): void {
     .command("netstats")
     .description("show what this node copies from others")
     .option("-H, --human-readable", "sizes in KiB, MiB, GiB, TiB", false)
-    .action(({ humanReadable }: { humanReadable: boolean }) => run(async () => process.stdout.write(streamsText((await ask("netstats", [])) as unknown as ListedStreams, humanReadable))))
+    .action(({ humanReadable }: { humanReadable: boolean }) => run(async () => ask.print(streamsText((await ask("netstats", [])) as unknown as ListedStreams, humanReadable))))
 }
 
 interface ListedStreams {

@@ -36,7 +36,7 @@ async function repair(ask: Ask, keyspace: string | undefined, tables: readonly s
   ]
   for (const name of keyspaces) {
     const { command } = (await ask("repair", [["keyspace", name], ...common])) as { command: number | null }
-    if (command === null) print(Date.now(), `Replication factor is 1. No repair is needed for keyspace '${name}'`)
+    if (command === null) print(ask, Date.now(), `Replication factor is 1. No repair is needed for keyspace '${name}'`)
     else await follow(ask, command)
   }
 }
@@ -45,7 +45,7 @@ async function repair(ask: Ask, keyspace: string | undefined, tables: readonly s
 async function follow(ask: Ask, command: number): Promise<void> {
   for (let from = 0; ; ) {
     const { state, lines } = (await ask("repairprogress", [["command", String(command)], ["from", String(from)]])) as unknown as Progress
-    for (const { atMs, text } of lines) print(atMs, text)
+    for (const { atMs, text } of lines) print(ask, atMs, text)
     from += lines.length
     if (state === "failed") {
       const reason = lines.findLast(({ text }) => text.includes("failed with error"))?.text ?? `Repair command #${command} failed`
@@ -56,7 +56,7 @@ async function follow(ask: Ask, command: number): Promise<void> {
   }
 }
 
-function print(atMs: number, text: string): void {
+function print(ask: Ask, atMs: number, text: string): void {
   const at = new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString()
-  process.stdout.write(`[${at.slice(0, 10)} ${at.slice(11, 19)},${at.slice(20, 23)}] ${text}\n`)
+  ask.print(`[${at.slice(0, 10)} ${at.slice(11, 19)},${at.slice(20, 23)}] ${text}\n`)
 }

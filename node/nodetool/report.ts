@@ -36,6 +36,6 @@ export function addReport<Answer, Options = unknown>(tool: Command, ask: Ask, co
   )
 }
 
-async function formatted(answer: unknown, format: Format): Promise<string> {
+export async function formatted(answer: unknown, format: Format): Promise<string> {
   return format === "json" ? `${JSON.stringify(answer, null, 2)}\n` : (await import("yaml")).stringify(answer)
 }

@@ -40,7 +40,7 @@ export function addSnapshotVerbs(tool: Command, ask: Ask): void {
         const tag: Parameters = options.t === undefined ? [] : [["tag", options.t]]
         await ask("clearsnapshot", [...tag, ...(options.all ? [["all", ""] as const] : []), ...keyspaces.map((name) => ["keyspace", name] as const)])
         const where = keyspaces.length === 0 ? "[all keyspaces]" : `[${keyspaces.join(", ")}]`
-        process.stdout.write(`Requested clearing snapshot(s) for ${where} with ${options.t === undefined ? "[all snapshots]" : `snapshot name [${options.t}]`}\n`)
+        ask.print(`Requested clearing snapshot(s) for ${where} with ${options.t === undefined ? "[all snapshots]" : `snapshot name [${options.t}]`}\n`)
       }),
     )
   tool
@@ -49,7 +49,7 @@ export function addSnapshotVerbs(tool: Command, ask: Ask): void {
     .action((keyspace: string, table: string, snapshot: string) =>
       run(async () => {
         const { rows } = await ask("import", [["keyspace", keyspace], ["table", table], ["snapshot", snapshot]])
-        process.stdout.write(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
+        ask.print(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
       }),
     )
 }
@@ -58,7 +58,7 @@ async function takeSnapshots(ask: Ask, keyspaces: readonly string[], options: { 
   const tag = options.tag ?? String(Date.now())
   const common: Parameters = [["tag", tag], ...(options.skipFlush ? [["skip-flush", ""] as const] : [])]
   const chosen = options.ktList === undefined ? [...keyspaces] : options.ktList.split(",")
-  process.stdout.write(`Requested creating snapshot(s) for [${chosen.length === 0 ? "all keyspaces" : chosen.join(", ")}] with snapshot name [${tag}] and options {skipFlush=${String(options.skipFlush)}}\n`)
+  ask.print(`Requested creating snapshot(s) for [${chosen.length === 0 ? "all keyspaces" : chosen.join(", ")}] with snapshot name [${tag}] and options {skipFlush=${String(options.skipFlush)}}\n`)
   if (options.ktList !== undefined) {
     for (const name of chosen) {
       const [keyspace, table, ...rest] = name.split(".")
@@ -67,5 +67,5 @@ async function takeSnapshots(ask: Ask, keyspaces: readonly string[], options: { 
     }
   } else if (keyspaces.length === 0) await ask("snapshot", common)
   else for (const keyspace of keyspaces) await ask("snapshot", [...common, ["keyspace", keyspace]])
-  process.stdout.write(`Snapshot directory: ${tag}\n`)
+  ask.print(`Snapshot directory: ${tag}\n`)
 }

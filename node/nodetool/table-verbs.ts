@@ -37,7 +37,7 @@ export function addTableVerbs(tool: Command, ask: Ask): void {
         const { files } = (await ask("verify", tableParameters(keyspace, tables))) as { files: { path: string; bytes: number; problem: string | null }[] }
         const damaged = files.filter(({ problem }) => problem !== null)
         for (const { problem } of damaged) process.stderr.write(`${problem}\n`)
-        process.stdout.write(`Verified ${files.length} SSTables, ${files.reduce((sum, { bytes }) => sum + bytes, 0)} bytes; ${damaged.length} damaged\n`)
+        ask.print(`Verified ${files.length} SSTables, ${files.reduce((sum, { bytes }) => sum + bytes, 0)} bytes; ${damaged.length} damaged\n`)
         if (damaged.length > 0) process.exitCode = 2
       }),
     )

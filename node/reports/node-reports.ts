@@ -1,6 +1,7 @@
 // What this node is and does, and what an operator changes about it while it runs: nodetool info, version, tpstats, clientstats,
 // viewbuildstatus, status and control of the client port, timeouts and traces.
 import { getHeapStatistics } from "node:v8"
+import { allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
 import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/figures-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
@@ -11,7 +12,9 @@ import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
 /** As nodetool names them; those of Cassandra that have no counterpart here are not among them. */
-const TIMEOUTS: Readonly<Record<string, keyof NodeControls["timeouts"]>> = { read: "readMs", range: "rangeMs", write: "writeMs" }
+const TIMEOUTS: Readonly<Record<string, keyof NodeControls["timeouts"]>> = {
+  read: "readMs", range: "rangeMs", write: "writeMs", counterwrite: "counterWriteMs", cascontention: "casContentionMs", truncate: "truncateMs",
+}
 const LONGEST_TIMEOUT_MS = 3_600_000
 
 export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
@@ -22,8 +25,8 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
     dropped: activity === null ? [] : droppedMessagesRows(activity).map(numbers),
   }),
   clientstats: ({ system }) => ({
-    clients: [...system.clients()].map(({ remote, version, driverName, driverVersion, keyspace, requestCount }) => ({
-      address: remote, protocolVersion: version, driverName, driverVersion, keyspace, requests: requestCount ?? null,
+    clients: [...system.clients()].map(({ remote, role, version, driverName, driverVersion, keyspace, requestCount }) => ({
+      address: remote, user: role ?? "anonymous", protocolVersion: version, driverName, driverVersion, keyspace, requests: requestCount ?? null,
     })),
   }),
   viewbuildstatus: ({ system }, parameters) => {
@@ -53,7 +56,7 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
     controls.traceProbability = probability
     return { probability }
   },
-  gettimeout: ({ controls }, parameters) => ({ type: parameters.get("type"), timeoutMs: controls.timeouts[timeoutOf(parameters)] }),
+  gettimeout: ({ controls }, parameters) => ({ type: parameters.get("type"), timeoutMs: allTimeouts(controls.timeouts)[timeoutOf(parameters)] }),
   settimeout: ({ controls }, parameters) => {
     const type = timeoutOf(parameters)
     const text = parameters.get("timeout") ?? ""
@@ -66,7 +69,7 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
 
 function timeoutOf(parameters: URLSearchParams): keyof NodeControls["timeouts"] {
   const type = TIMEOUTS[parameters.get("type") ?? ""]
-  if (type === undefined) throw new UsageError(`Timeout type requires one of (${Object.keys(TIMEOUTS).join(", ")})`)
+  if (typeof type !== "string") throw new UsageError(`Timeout type requires one of (${Object.keys(TIMEOUTS).join(", ")})`)
   return type
 }
 
@@ -77,7 +80,7 @@ function info(parts: ReportParts): Report {
   const sstables = storedTablesOf([...snapshot.schema.keyspaces.values()]).flatMap(({ id }) => storage.sstableFigures(id))
   const memory = process.memoryUsage()
   return {
-    hostId: node?.hostId ?? null, isGossipActive: true, isNativeActive: controls.isBinaryOpen(), loadBytes: sstables.reduce((sum, { bytes }) => sum + bytes, 0),
+    hostId: node?.hostId ?? null, isGossipActive: controls.isGossipActive(), isNativeActive: controls.isBinaryOpen(), loadBytes: sstables.reduce((sum, { bytes }) => sum + bytes, 0),
     plainBytes: sstables.reduce((sum, { plainBytes }) => sum + plainBytes, 0), generation: system.generation,
     uptimeSeconds: Math.floor(clock.nowMicros() / 1e6) - system.generation, heapMebibytes: memory.heapUsed / BYTES_PER_MEBIBYTE,
     heapLimitMebibytes: getHeapStatistics().heap_size_limit / BYTES_PER_MEBIBYTE, offHeapMebibytes: memory.external / BYTES_PER_MEBIBYTE,

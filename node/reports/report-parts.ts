@@ -1,5 +1,6 @@
 // What nodetool's questions are answered from. Each report is one JSON object: nodetool prints it as text, or as it is with
 // --format json, where the names below are what scripts rely on. A field may come, none goes or changes its meaning.
+import type { CoordinatorTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import type { SystemSource } from "../system-tables/system-source.ts"
@@ -8,12 +9,13 @@ import type { SystemSource } from "../system-tables/system-source.ts"
 export interface NodeControls {
   /** Clients are served, or would be without `closeBinary`. */
   isBinaryOpen(): boolean
+  isGossipActive(): boolean
   openBinary(): Promise<void>
   /** Ends the connections that there are. */
   closeBinary(): Promise<void>
   /** Of requests whose clients did not ask for a trace; from 0 to 1. */
   traceProbability: number
-  readonly timeouts: { readMs: number; rangeMs: number; writeMs: number }
+  readonly timeouts: { -readonly [Name in keyof CoordinatorTimeouts]: CoordinatorTimeouts[Name] }
 }
 
 export interface ReportParts {

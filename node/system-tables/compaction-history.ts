@@ -1,9 +1,14 @@
 // system.compaction_history: a row for each compaction that ended well. It goes through the store like a client's and is
 // gone after the table's default TTL, a week.
-import type { CompactionRecord } from "../../data/local-store.ts"
+import { ByteReader } from "../../data/bytes.ts"
+import type { CompactionRecord, LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import { NO_LIMIT } from "../../data/read-command.ts"
+import { decodeRow } from "../../data/row-format.ts"
+import type { Schema, TableSchema } from "../../data/schema.ts"
+import { FULL_RANGE } from "../../data/token.ts"
+import { formatUuid } from "../../data/types/uuids.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
@@ -50,4 +55,35 @@ export function historyMutation(table: TableSchema, record: CompactionRecord, no
   })
   writer.endUpdate()
   return Buffer.from(writer.end())
+}
+
+/** Newest first, with the columns that nodetool prints. */
+export async function readHistory(store: LocalStore, schema: Schema, nowMicros: number): Promise<object[]> {
+  const table = schema.table("system", "compaction_history") as TableSchema
+  const entries: ReturnType<typeof entryOf>[] = []
+  let id = ""
+  await store.read({
+    table, nowSeconds: Math.floor(nowMicros / 1e6), target: { kind: "range", range: FULL_RANGE },
+    slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+  }, {
+    partition: (_, key) => void (id = formatUuid(Buffer.from(key))),
+    row: (bytes, from, to, live) => {
+      if (live) entries.push(entryOf(table, id, decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))).cells))
+      return true
+    },
+    rangeTombstone: () => {}, partitionEnd: () => {},
+  })
+  return entries.sort((a, b) => b.compacted_at.localeCompare(a.compacted_at))
+}
+
+function entryOf(table: TableSchema, id: string, cells: readonly Cell[]) {
+  const cellsOf = (name: string): Cell[] => cells.filter(({ column }) => table.columnById[column]?.name === name)
+  const numberOf = (bytes?: Uint8Array | null): number => (bytes ?? NO_BYTES).reduce((value, byte) => value * 256 + byte, 0)
+  const number = (name: string): number => numberOf(cellsOf(name)[0]?.value)
+  const text = (name: string): string => Buffer.from(cellsOf(name)[0]?.value ?? NO_BYTES).toString()
+  return {
+    id, keyspace_name: text("keyspace_name"), columnfamily_name: text("columnfamily_name"),
+    compacted_at: new Date(number("compacted_at")).toISOString().slice(0, -1), bytes_in: number("bytes_in"), bytes_out: number("bytes_out"),
+    rows_merged: `{${cellsOf("rows_merged").map(({ path, value }) => `${numberOf(path)}:${numberOf(value)}`).join(", ")}}`,
+  }
 }

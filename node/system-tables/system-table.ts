@@ -1,8 +1,7 @@
 // Builds the descriptor of a system table from a compact definition. Table ids are fixed for ever, since they stand in
 // byte formats; uuids are those Cassandra gives its own tables: the md5 name UUID of keyspace and table name.
 import type { CqlType } from "../../data/cql-type.ts"
-import type { ColumnDescriptor, ColumnKind, TableDescriptor, TableId, TableOptions } from "../../data/schema.ts"
-import { FIRST_USER_TABLE } from "../../data/schema.ts"
+import { type ColumnDescriptor, type ColumnKind, FIRST_USER_TABLE, type TableDescriptor, type TableId, type TableOptions } from "../../data/schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { assert, md5 } from "../../runtime/pure.ts"
@@ -18,7 +17,6 @@ export interface SystemTableDefinition {
   readonly regular?: Columns
   readonly options?: Partial<TableOptions>
 }
-
 
 /** The UUID (version 3) that Cassandra derives from a system table's names. */
 export function systemTableUuid(keyspace: string, table: string): string {

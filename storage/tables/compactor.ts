@@ -71,6 +71,7 @@ export class Compactor {
   readonly #noPurgeUntilMs = new WeakMap<TableStore, number>()
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
   #lastId = 0
+  #throughputBytes: number
   #timer: Timer | null = null
 
   constructor(state: StoreState, files: SSTableFiles, flushes: Flushes, background: Background) {
@@ -78,6 +79,7 @@ export class Compactor {
     this.#files = files
     this.#flushes = flushes
     this.#background = background
+    this.#throughputBytes = state.options.compactionThroughputBytes
   }
 
   /** Begins to look at all tables now and then. */
@@ -97,6 +99,22 @@ export class Compactor {
   stop(): void {
     if (this.#timer !== null) this.#state.clock.cancel(this.#timer)
     for (const { control } of this.#running) control.stop()
+  }
+
+  /** A second, of all compactions together; 0: no limit. Those that run follow a change at once. */
+  get throughputBytes(): number {
+    return this.#throughputBytes
+  }
+  set throughputBytes(bytes: number) {
+    this.#throughputBytes = bytes
+    this.#shareThroughput()
+  }
+
+  /** Gives up the compaction with the id, or all; their inputs stay. Cleanups and scrubs of views go on. Returns how many. */
+  interrupt(id: string | null): number {
+    const chosen = [...this.#running].filter((task) => (id ?? task.id) === task.id && (task.choice.owned ?? task.choice.forgotten) === undefined)
+    for (const { control } of chosen) control.stop()
+    return chosen.length
   }
 
   /** The table has changed. */
@@ -197,8 +215,10 @@ export class Compactor {
     return table.sstables.map((sstable) => compactionTable(sstable, table.places.get(sstable.number) as ManifestSSTable, busy.has(sstable)))
   }
 
-  #inBackground({ ended }: Task): void {
-    this.#background.run(() => ended)
+  #inBackground({ ended, control }: Task): void {
+    this.#background.run(() => ended.catch((error: unknown) => {
+      if (!control.isStopped) throw error
+    }))
   }
 
   /** Starts it at once; it counts among those that run. */
@@ -237,7 +257,7 @@ export class Compactor {
   }
 
   #shareThroughput(): void {
-    const bytesPerSecond = this.#state.options.compactionThroughputBytes / this.#running.size
+    const bytesPerSecond = this.#throughputBytes / this.#running.size
     for (const { control } of this.#running) control.bytesPerSecond = bytesPerSecond
   }
 
@@ -383,8 +403,8 @@ export class Compactor {
   }
 }
 
-function optionsOf(table: TableStore): CompactionOptions {
-  return parseCompactionOptions(table.schema.descriptor.options.compaction)
+export function optionsOf(table: TableStore): CompactionOptions {
+  return parseCompactionOptions({ ...table.schema.descriptor.options.compaction, ...table.compactionOverrides })
 }
 
 function memtableMinTimestamp(table: TableStore): bigint | null {

@@ -76,6 +76,9 @@ export class TableFiles {
     await this.#ingests.ingest(table, rows)
     this.#compactor.look(table)
   }
+  get compactor(): Pick<Compactor, "throughputBytes" | "interrupt"> {
+    return this.#compactor
+  }
   runningCompactions(): RunningCompaction[] {
     return this.#compactor.running()
   }

@@ -29,6 +29,8 @@ export interface Observation extends Pick<EntryObserver, "purged" | "lost"> {
 }
 
 export class TableStore {
+  /** What an operator has set on this node, in the place of parts of the table's `compaction`. */
+  compactionOverrides: Readonly<Record<string, string>> = {}
   readonly id: TableId
   schema: TableSchema
   active: Memtable
