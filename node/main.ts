@@ -38,6 +38,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   addWords(program, "nodetool", "operate one node: nodetool --help", async (words: string[]) => {
     await (await import("./nodetool/nodetool.ts")).runNodetool(words)
   })
+  addDataCommands(program)
   program
     .command("sstabledump")
     .description("print an SSTable as JSON")
@@ -47,6 +48,18 @@ export async function main(argv: readonly string[]): Promise<void> {
       process.exitCode = await (await import("./sstable-dump.ts")).runSSTableDump(file, { keysOnly: options.e })
     })
   await program.parseAsync(await withConfig(argv))
+}
+
+function addDataCommands(program: Command): void {
+  addWords(program, "backup", "copy a whole cluster at one moment: backup --help", async (words: string[]) => {
+    await (await import("./backup/backup-command.ts")).runBackupCommand(words)
+  })
+  addWords(program, "restore", "bring a backup into a new cluster: restore --help", async (words: string[]) => {
+    await (await import("./backup/backup-command.ts")).runRestoreCommand(words)
+  })
+  addWords(program, "cdc", "print a node's captured changes as JSON lines: cdc --help", async (words: string[]) => {
+    await (await import("./cdc/cdc-command.ts")).runCdcCommand(words)
+  })
 }
 
 /** A command that reads its words itself, options and --help among them. */

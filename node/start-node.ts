@@ -225,6 +225,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   parts.metadata.stop()
   parts.coordinator.stop()
   await parts.network.stop()
+  await parts.changes.close()
   await parts.store.close()
   await Promise.all([ports.jobs.stop(), ports.passwordJobs.stop()])
   ports.audit?.close()

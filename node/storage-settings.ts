@@ -28,6 +28,10 @@ export interface StorageSettings {
   readonly maxViewBacklogBytes: number
   /** What a busy node sends to those that were away; 0: no limit. */
   readonly catchUpRowsPerSecond: number
+  /** Change data capture: whether this node does it, how much it keeps, and whether writes are refused beyond or old changes dropped. */
+  readonly cdcEnabled: boolean
+  readonly cdcTotalSpaceBytes: number
+  readonly cdcBlockWrites: boolean
 }
 
 const MEBIBYTE = 1024 * 1024
@@ -53,6 +57,9 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
   maxHintsBytesPerHost: 1024 * MEBIBYTE,
   maxViewBacklogBytes: 1024 * MEBIBYTE,
   catchUpRowsPerSecond: 5000,
+  cdcEnabled: true,
+  cdcTotalSpaceBytes: 4096 * MEBIBYTE,
+  cdcBlockWrites: true,
 }
 
 /** As commander names the options that `addStorageOptions` adds. */
@@ -72,6 +79,9 @@ export interface StorageWords {
   readonly maxHintsSizePerHost: number
   readonly maxViewBacklogSize: number
   readonly catchUpRate: number
+  readonly cdc: boolean
+  readonly cdcTotalSpace: number
+  readonly cdcBlockWrites: boolean
 }
 
 /** `integer` makes a parser of whole numbers within bounds. */
@@ -95,6 +105,9 @@ export function addStorageOptions(command: Command, integer: (least: number, mos
     .option("--max-hints-size-per-host <mebibytes>", "hints kept for one node; 0: no limit", integer(0, 1_048_576), defaults.maxHintsBytesPerHost / MEBIBYTE)
     .option("--max-view-backlog-size <mebibytes>", "commit log kept for views of nodes that are away", integer(1, 1_048_576), defaults.maxViewBacklogBytes / MEBIBYTE)
     .option("--catch-up-rate <rows>", "what a busy node sends in a second to those that were away; 0: no limit", integer(0, 1e9), defaults.catchUpRowsPerSecond)
+    .option("--no-cdc", "capture no changes on this node, whatever tables say")
+    .option("--cdc-total-space <mebibytes>", "captured changes that are kept", integer(1, 1_048_576), defaults.cdcTotalSpaceBytes / MEBIBYTE)
+    .option("--no-cdc-block-writes", "beyond that drop the oldest changes instead of refusing writes")
 }
 
 export function storageSettings(words: StorageWords): StorageSettings {
@@ -114,6 +127,9 @@ export function storageSettings(words: StorageWords): StorageSettings {
     maxHintsBytesPerHost: words.maxHintsSizePerHost * MEBIBYTE,
     maxViewBacklogBytes: words.maxViewBacklogSize * MEBIBYTE,
     catchUpRowsPerSecond: words.catchUpRate,
+    cdcEnabled: words.cdc,
+    cdcTotalSpaceBytes: words.cdcTotalSpace * MEBIBYTE,
+    cdcBlockWrites: words.cdcBlockWrites,
   }
 }
 

@@ -39,6 +39,7 @@ import { loadJavaParser } from "../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../runtime/real/quickjs-module.ts"
 import { takeAutoSnapshots } from "./auto-snapshot.ts"
 import { BugLog } from "./bug-log.ts"
+import { ChangeLog } from "./cdc/change-log.ts"
 import { DEFAULTS, type NodeConfig, settingRows } from "./config.ts"
 import { EXIT_CODE, FailurePolicy } from "./failure-policy.ts"
 import { findMembership } from "./find-cluster.ts"
@@ -100,6 +101,7 @@ interface StorageParts {
   readonly local: TimedStore
   readonly views: ViewManager
   readonly hints: Hints
+  readonly changes: ChangeLog
   readonly pace: Pace
   readonly repairRecords: RepairRecords
 }
@@ -242,7 +244,8 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
     pace, maxWindowMs: config.storage.maxHintWindowMs, maxBytesPerPeer: config.storage.maxHintsBytesPerHost || Infinity,
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
   })
-  return { failures, store, local, views, hints, pace, repairRecords }
+  const changes = new ChangeLog({ disk, clock, metadata, log, dataDirectory: config.dataDirectory, settings: config.storage })
+  return { failures, store, changes, local, views, hints, pace, repairRecords }
 }
 
 function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
@@ -264,7 +267,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
   const coordinator = new NodeCoordinator({
     self, store: local, router, metadata, liveness: heartbeats, clock, random: random.child("coordinator"), hints, voided, waiting, derive: views.derive, virtualTables: createVirtualTables(system),
-    timeouts, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
+    timeouts, changes: storage.changes, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
     figureSizes: config.figureSizes,
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),

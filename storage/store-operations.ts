@@ -160,6 +160,10 @@ export class StoreOperations {
     if (!isTold) throw new SnapshotError(`views of ${schema.keyspace}.${schema.name} are being told of a large deletion: take the snapshot later`)
   }
 
+  snapshotFolder(name: string, table: TableId): string {
+    return this.#snapshots.folder(name, table)
+  }
+
   listSnapshots(): SnapshotInfo[] {
     return this.#snapshots.list()
   }

@@ -42,7 +42,16 @@ export interface HintSink {
   store(): Maybe<boolean>
 }
 
+/** Change data capture. */
+export interface ChangeSink {
+  /** Some table's changes are captured. */
+  readonly isOn: boolean
+  /** Keeps the mutation's updates of such tables. Throws or rejects with DiskError. A promise: the acknowledgement waits for it. */
+  record(mutation: Buffer): Maybe<void>
+}
+
 export interface CoordinatorDeps {
+  readonly changes?: ChangeSink
   readonly self: NodeId
   readonly store: LocalStore
   readonly router: MessageRouter

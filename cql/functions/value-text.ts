@@ -146,39 +146,40 @@ export function durationText(value: DurationValue): string {
 
 const QUOTED: readonly NativeTypeName[] = ["ascii", "text", "blob", "date", "duration", "inet", "time", "timestamp", "timeuuid", "uuid"]
 
-/** A value as JSON. */
-export function jsonText(type: CqlType, bytes: Buffer | null): string {
+/** A value as JSON. `isExact`: numbers that a double may not hold, or for which JSON has no word, are text. */
+export function jsonText(type: CqlType, bytes: Buffer | null, isExact = false): string {
   if (bytes === null) return "null"
   switch (type.kind) {
     case "native":
-      return nativeJson(type.name, bytes)
+      return nativeJson(type.name, bytes, isExact)
     case "list":
     case "set":
-      return `[${unpackNullable(bytes).map((element) => jsonText(type.element, element)).join(", ")}]`
+      return `[${unpackNullable(bytes).map((element) => jsonText(type.element, element, isExact)).join(", ")}]`
     case "map": {
       const parts = unpackCollection(bytes)
       const entries: string[] = []
-      for (let at = 0; at < parts.length; at += 2) entries.push(`${jsonKey(type.key, parts[at] as Buffer)}: ${jsonText(type.value, parts[at + 1] as Buffer)}`)
+      for (let at = 0; at < parts.length; at += 2) entries.push(`${jsonKey(type.key, parts[at] as Buffer)}: ${jsonText(type.value, parts[at + 1] as Buffer, isExact)}`)
       return `{${entries.join(", ")}}`
     }
     case "tuple":
-      return `[${unpackTuple(bytes).map((element, index) => jsonText(type.elements[index] as CqlType, element)).join(", ")}]`
+      return `[${unpackTuple(bytes).map((element, index) => jsonText(type.elements[index] as CqlType, element, isExact)).join(", ")}]`
     case "udt": {
       const parts = unpackTuple(bytes)
-      return `{${type.fields.map((field, index) => `${jsonName(field.name)}: ${jsonText(field.type, parts[index] ?? null)}`).join(", ")}}`
+      return `{${type.fields.map((field, index) => `${jsonName(field.name)}: ${jsonText(field.type, parts[index] ?? null, isExact)}`).join(", ")}}`
     }
     case "vector":
       // Vectors without elements were stored once.
-      return bytes.length === 0 ? "null" : `[${unpackVector(type.element, bytes).map((element) => jsonText(type.element, element)).join(", ")}]`
+      return bytes.length === 0 ? "null" : `[${unpackVector(type.element, bytes).map((element) => jsonText(type.element, element, isExact)).join(", ")}]`
   }
 }
 
-function nativeJson(name: NativeTypeName, bytes: Buffer): string {
+function nativeJson(name: NativeTypeName, bytes: Buffer, isExact: boolean): string {
   if (name === "timestamp") return JSON.stringify(bytes.length === 0 ? "" : timestampText(bytes.readBigInt64BE(0), " "))
   const text = nativeText(name, bytes)
   if (text === null) return '""'
   // JSON has no words for these.
-  if ((name === "double" || name === "float") && !/\d/.test(text)) return "null"
+  if ((name === "double" || name === "float") && !/\d/.test(text)) return isExact ? `"${text}"` : "null"
+  if (isExact && ["bigint", "varint", "decimal", "counter"].includes(name)) return `"${text}"`
   return QUOTED.includes(name) ? JSON.stringify(text) : text
 }
 

@@ -111,6 +111,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   #waitsForTurnEnd = false
   #blocked = false
   #draining = false
+  #isHeld = false
   #closed = false
   #stage: "starting" | "authenticating" | "ready" = "starting"
   /** A password is being checked. */
@@ -193,6 +194,13 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     this.#waitsForTurnEnd = false
     this.#flush()
     if (this.stopped) this.#goOn()
+  }
+
+  /** See ProtocolServer.hold. */
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld
+    if (isHeld) this.#stop()
+    else if (this.stopped) this.#goOn()
   }
 
   /** Takes no more requests; answers what is in flight, then ends. */
@@ -550,7 +558,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   // Whether what stopped the reading is over: then first what was held, then the socket.
   #goOn(): void {
     if (this.#draining) return this.#endWhenDrained()
-    if (this.#closed || this.#isOverBound(0.5)) return
+    if (this.#closed || this.#isHeld || this.#isOverBound(0.5)) return
     this.stopped = false
     this.#inEvent = true
     try {

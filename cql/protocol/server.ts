@@ -62,6 +62,10 @@ export interface ProtocolServer {
   broadcast(event: ServerEvent): void
   /** Called at a steady rate. Closes connections that have not logged in after some calls, and those that were idle for `idleCalls`. */
   endSilent(idleCalls?: number): void
+  /** While clients are held no request is read, also not of new connections; those in flight are answered. */
+  hold(isHeld: boolean): void
+  /** Some request is in flight. */
+  readonly hasRequests: boolean
   /** Refuses new connections. */
   stopAccepting(): void
   /** Refuses new connections, takes no more requests, answers those in flight, ends the connections; resolves when all answers are on their way. */
@@ -93,6 +97,7 @@ class Server implements ProtocolServer {
   #waiting: ServerConnection[] = []
   #spare: ServerConnection[] = []
   #isAccepting = true
+  #isHeld = false
   #onDrained: () => void = () => {}
   #drained: Promise<void> | null = null
 
@@ -130,6 +135,7 @@ class Server implements ProtocolServer {
     const accepted = new ServerConnection(connection, new ClientSession(connection.remote, connection.encryption ?? null), this.#context)
     this.#connections.add(accepted)
     if (!this.#isAccepting || !this.#hasRoom(addressOf(connection.remote))) connection.destroy()
+    else if (this.#isHeld) accepted.hold(true)
     return accepted
   }
 
@@ -166,6 +172,13 @@ class Server implements ProtocolServer {
   }
   broadcast(event: ServerEvent): void {
     for (const connection of this.#connections) connection.send(event)
+  }
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld
+    for (const connection of this.#connections) connection.hold(isHeld)
+  }
+  get hasRequests(): boolean {
+    return this.#context.totalBytes > 0
   }
   stopAccepting(): void {
     this.#isAccepting = false

@@ -6,7 +6,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, DropViewStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, withoutTable } from "./edit.ts"
-import { alteredOptions } from "./options.ts"
+import { alteredOptions, refuseCdcOfView } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 import { checkNoViewsOn, partsOf } from "../views/view-dependencies.ts"
@@ -21,6 +21,7 @@ export function alterView(statement: AlterViewStatement, session: string | null,
     if (statement.properties.some(({ name }) => name === "build")) {
       throw new InvalidRequestError("Cannot alter build: REFRESH MATERIALIZED VIEW fills a view that is deferred")
     }
+    refuseCdcOfView(options)
     if (options.gcGraceSeconds === 0) {
       throw new InvalidRequestError(`Cannot alter gc_grace_seconds of a materialized view to 0, ${LOW_GC_GRACE}`)
     }

@@ -71,7 +71,7 @@ function applied(previous: TableOptions, given: Properties): TableOptions {
     speculativeRetry: speculationOption(given.text("speculative_retry")) ?? previous.speculativeRetry,
     additionalWritePolicy: speculationOption(given.text("additional_write_policy")) ?? previous.additionalWritePolicy,
     readRepair: readRepairOption(given) ?? previous.readRepair,
-    cdc: cdcOption(given) ?? previous.cdc,
+    cdc: given.boolean("cdc") ?? previous.cdc,
     allowAutoSnapshot: given.boolean("allow_auto_snapshot") ?? previous.allowAutoSnapshot,
     incrementalBackups: given.boolean("incremental_backups") ?? previous.incrementalBackups,
     extensions: map("extensions", extensionsOption) ?? previous.extensions,
@@ -92,10 +92,9 @@ function readRepairOption(given: Properties): string | undefined {
   return strategy
 }
 
-function cdcOption(given: Properties): boolean | undefined {
-  const cdc = given.boolean("cdc")
-  if (cdc === true) throw new InvalidRequestError("Change data capture is not supported")
-  return cdc
+/** Replicas of a view get entries, which are not changes of what readers see. */
+export function refuseCdcOfView({ cdc }: TableOptions): void {
+  if (cdc) throw new InvalidRequestError("Cannot set cdc for a materialized view: capture the changes of its base table")
 }
 
 /** Values are blobs and kept as 0x text. */

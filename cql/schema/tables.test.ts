@@ -185,12 +185,3 @@ test("a dropped column outlives its user type", () => {
   sandbox.run("DROP TYPE u")
   expect(sandbox.table("t").droppedColumns.map(({ type }) => typeName(type))).toEqual(["frozen<tuple<int, text>>", "frozen<tuple<int, text>>"])
 })
-
-test("what cannot be made yet says so", () => {
-  sandbox.run("CREATE TABLE t (k int PRIMARY KEY, v int)")
-  for (const [text, message] of [
-    ["ALTER TABLE t WITH cdc = true", "Change data capture is not supported"],
-  ] as const) {
-    expect(messageOf(() => sandbox.run(text))).toBe(message)
-  }
-})

@@ -20,7 +20,7 @@ import { ViewSource } from "../views/view-source.ts"
 import { checkClusteringOrder } from "./columns.ts"
 import { changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, writtenName } from "./edit.ts"
 import { isGrouped, rowsOfGroups, withGroups } from "./grouped-view.ts"
-import { type GivenOptions, newOptions } from "./options.ts"
+import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { isCounter, referencesDuration } from "./types.ts"
 import { ViewColumns } from "./view-columns.ts"
 import { correctedView, viewText } from "./view-correction.ts"
@@ -207,6 +207,7 @@ function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSourc
 
 function viewOptions(statement: CreateViewStatement): GivenOptions {
   const given = newOptions(statement.properties)
+  refuseCdcOfView(given.options)
   if (given.options.defaultTimeToLive > 0) {
     throw new InvalidRequestError(
       "Cannot set default_time_to_live for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table.",

@@ -2,7 +2,7 @@
 // holds until the node is started again.
 import type { TableSchema } from "../../data/schema.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
-import { UsageError } from "../member-operations.ts"
+import { OperationError, UsageError } from "../member-operations.ts"
 import { type Answer, chosenTables } from "../operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 
@@ -33,4 +33,16 @@ export function tableOf(node: NodeParts, parameters: URLSearchParams): TableSche
 /** REQUIRES: the node has a store with files. */
 export function storageOf({ store }: NodeParts): StoreOperations {
   return store.operations as StoreOperations
+}
+
+/** For controls that read or write all data and roles. Where clients need passwords, being on the node's machine is not enough for that. */
+export function withAllData(controls: Controls): Controls {
+  const guarded = (control: Control): Control => (node, ...request) => {
+    const { security } = node.config
+    if (security?.hasLogins === true && security.adminToken === null) {
+      throw new OperationError("Where clients log in, backups take a token: start the nodes with --admin-token-file")
+    }
+    return control(node, ...request)
+  }
+  return Object.fromEntries(Object.entries(controls).map(([verb, control]) => [verb, guarded(control)]))
 }

@@ -1,13 +1,17 @@
 // All controls by their verbs. Loaded when the first one is asked for.
 import type { Answer } from "../operations.ts"
 import type { NodeParts } from "../wire-node.ts"
+import { BACKUP_CONTROLS } from "./backup-controls.ts"
 import { COMPACTION_CONTROLS } from "./compaction-controls.ts"
 import type { Controls } from "./control.ts"
 import { DIAGNOSTIC_CONTROLS } from "./diagnostic-controls.ts"
 import { REPLICATION_CONTROLS } from "./replication-controls.ts"
+import { RESTORE_CONTROLS } from "./restore-controls.ts"
 import { SECURITY_CONTROLS } from "./security-controls.ts"
 
-const CONTROLS: Controls = { ...COMPACTION_CONTROLS, ...DIAGNOSTIC_CONTROLS, ...REPLICATION_CONTROLS, ...SECURITY_CONTROLS }
+const CONTROLS: Controls = {
+  ...BACKUP_CONTROLS, ...COMPACTION_CONTROLS, ...DIAGNOSTIC_CONTROLS, ...REPLICATION_CONTROLS, ...RESTORE_CONTROLS, ...SECURITY_CONTROLS,
+}
 
 /** Null: there is no such control. */
 export async function runControl(node: NodeParts, verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null> {

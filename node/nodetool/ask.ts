@@ -8,8 +8,9 @@ export interface Target {
 
 export type Parameters = readonly (readonly [string, string])[]
 
-export interface Ask {
-  (verb: string, parameters: Parameters): Promise<Record<string, unknown>>
+export type Ask = (verb: string, parameters: Parameters) => Promise<Record<string, unknown>>
+
+export interface PrintingAsk extends Ask {
   /** Text for people, which --format leaves out. */
   print(text: string): void
 }

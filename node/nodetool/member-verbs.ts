@@ -1,6 +1,6 @@
 // The members of the cluster: who they are, and their coming and going.
 import type { Command } from "commander"
-import { type Ask, type Parameters, UsageError, run } from "./ask.ts"
+import { type PrintingAsk, type Parameters, UsageError, run } from "./ask.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -18,7 +18,7 @@ export interface ListedMember {
 
 const POLL_MS = 500
 
-export function addMemberVerbs(tool: Command, ask: Ask): void {
+export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
   const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> => ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
   addReport<{ members: readonly ListedMember[] }>(tool, ask, {
     name: "status [keyspace]", description: "list the nodes of the cluster: up or down, and their state", options: [["-r, --resolve-ip", "accepted; addresses are printed"]],

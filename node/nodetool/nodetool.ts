@@ -2,7 +2,7 @@
 // nodetool's: 1 for wrong usage, 2 for an error of the node.
 import { Command, Option } from "commander"
 import { DEFAULTS } from "../config.ts"
-import { type Ask, type Target, askNode, usageText } from "./ask.ts"
+import { type PrintingAsk, type Target, askNode, usageText } from "./ask.ts"
 import { addClusterVerbs } from "./cluster-verbs.ts"
 import { addControlVerbs } from "./control-verbs.ts"
 import { addMemberVerbs } from "./member-verbs.ts"
@@ -45,7 +45,7 @@ function nodetoolCommand(): Command {
     .enablePositionalOptions()
   let format: Format | undefined
   let last: Record<string, unknown> | null = null
-  const ask: Ask = async (verb, parameters) => {
+  const ask: PrintingAsk = async (verb, parameters) => {
     last = null
     return (last = await askNode(tool.opts<Target>(), verb, parameters))
   }

@@ -1,10 +1,10 @@
 // What a node owns, and copies from others: rebuild, cleanup, netstats; what ends badly: assassinate; and what comes before a stop: drain.
 import type { Command } from "commander"
 import type { CopyFigures } from "../../coordinator/moves/table-copy.ts"
-import { type Ask, run, tableParameters } from "./ask.ts"
+import { type PrintingAsk, run, tableParameters } from "./ask.ts"
 import { sizeText } from "./text.ts"
 
-export function addOwnershipVerbs(tool: Command, ask: Ask): void {
+export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
   tool
     .command("assassinate <address>")
     .description("forget a dead node without copying anything: the last resort if removenode cannot be used")

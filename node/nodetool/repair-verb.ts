@@ -1,6 +1,6 @@
 // `nodetool repair`: begins a repair and prints what the node tells of it until it has ended, as Cassandra's does.
 import type { Command } from "commander"
-import { type Ask, type Parameters, run } from "./ask.ts"
+import { type PrintingAsk, type Parameters, run } from "./ask.ts"
 
 interface RepairOptions {
   readonly full: boolean
@@ -16,7 +16,7 @@ interface Progress {
 
 const POLL_MS = 200
 
-export function addRepairVerb(tool: Command, ask: Ask): void {
+export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
   tool
     .command("repair [keyspace] [tables...]")
     .description("make the replicas of tables the same; views follow their tables")
@@ -27,7 +27,7 @@ export function addRepairVerb(tool: Command, ask: Ask): void {
     .action((keyspace: string | undefined, tables: string[], options: RepairOptions) => run(() => repair(ask, keyspace, tables, options)))
 }
 
-async function repair(ask: Ask, keyspace: string | undefined, tables: readonly string[], options: RepairOptions): Promise<void> {
+async function repair(ask: PrintingAsk, keyspace: string | undefined, tables: readonly string[], options: RepairOptions): Promise<void> {
   const keyspaces = keyspace === undefined ? ((await ask("repair", [])) as unknown as { keyspaces: readonly string[] }).keyspaces : [keyspace]
   const common: Parameters = [
     ...(options.full ? [["full", "true"] as const] : []), ...(options.partitionerRange ? [["primary-range", "true"] as const] : []),
@@ -42,7 +42,7 @@ async function repair(ask: Ask, keyspace: string | undefined, tables: readonly s
 }
 
 /** Throws when the repair has failed. */
-async function follow(ask: Ask, command: number): Promise<void> {
+async function follow(ask: PrintingAsk, command: number): Promise<void> {
   for (let from = 0; ; ) {
     const { state, lines } = (await ask("repairprogress", [["command", String(command)], ["from", String(from)]])) as unknown as Progress
     for (const { atMs, text } of lines) print(ask, atMs, text)
@@ -56,7 +56,7 @@ async function follow(ask: Ask, command: number): Promise<void> {
   }
 }
 
-function print(ask: Ask, atMs: number, text: string): void {
+function print(ask: PrintingAsk, atMs: number, text: string): void {
   const at = new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString()
   ask.print(`[${at.slice(0, 10)} ${at.slice(11, 19)},${at.slice(20, 23)}] ${text}\n`)
 }

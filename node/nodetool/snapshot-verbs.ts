@@ -1,6 +1,6 @@
 // Snapshots: taken, listed, removed, written back.
 import type { Command } from "commander"
-import { type Ask, type Parameters, UsageError, run } from "./ask.ts"
+import { type PrintingAsk, type Parameters, UsageError, run } from "./ask.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -21,7 +21,7 @@ function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }):
   return `Snapshot Details: \n${columns([header, ...rows])}\n\nTotal TrueDiskSpaceUsed: ${sizeText(total)}\n\n`
 }
 
-export function addSnapshotVerbs(tool: Command, ask: Ask): void {
+export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
   tool
     .command("snapshot [keyspaces...]")
     .description("take a snapshot of keyspaces or tables")
@@ -54,7 +54,7 @@ export function addSnapshotVerbs(tool: Command, ask: Ask): void {
     )
 }
 
-async function takeSnapshots(ask: Ask, keyspaces: readonly string[], options: { tag?: string; ktList?: string; skipFlush: boolean }): Promise<void> {
+async function takeSnapshots(ask: PrintingAsk, keyspaces: readonly string[], options: { tag?: string; ktList?: string; skipFlush: boolean }): Promise<void> {
   const tag = options.tag ?? String(Date.now())
   const common: Parameters = [["tag", tag], ...(options.skipFlush ? [["skip-flush", ""] as const] : [])]
   const chosen = options.ktList === undefined ? [...keyspaces] : options.ktList.split(",")

@@ -1,6 +1,6 @@
 // What is done with tables: flush, compact, verify.
 import type { Command } from "commander"
-import { type Ask, run, tableParameters } from "./ask.ts"
+import { type PrintingAsk, run, tableParameters } from "./ask.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
@@ -13,7 +13,7 @@ interface ListedCompaction {
   readonly totalBytes: number
 }
 
-export function addTableVerbs(tool: Command, ask: Ask): void {
+export function addTableVerbs(tool: Command, ask: PrintingAsk): void {
   for (const [verb, description] of [["flush", "write memtables to SSTables"], ["compact", "merge each table's SSTables"]] as const) {
     tool
       .command(`${verb} [keyspace] [tables...]`)

@@ -1,0 +1,67 @@
+// A backup under load is of one moment, and is restored into a cluster of another size. BACKUP_SIZES: nodes before and after.
+import { globSync, readFileSync, writeFileSync } from "node:fs"
+import type { Client } from "cassandra-driver"
+import { expect, onTestFinished, test } from "vitest"
+import { restoreBackup } from "../../node/backup/restore-backup.ts"
+import { takeBackup } from "../../node/backup/take-backup.ts"
+import { askNode } from "../../node/nodetool/ask.ts"
+import { FIRST_ADDRESS, startCluster } from "./cluster.ts"
+import { belvedere, temporaryDirectory } from "./launcher.ts"
+
+const [BEFORE, AFTER] = (process.env["BACKUP_SIZES"] ?? "2,1").split(",").map(Number) as [number, number]
+const FIRST = { host: FIRST_ADDRESS, port: "7199" }
+
+async function rowsOf(client: Client, selection: string): Promise<string[]> {
+  return (await client.execute(`SELECT JSON ${selection}`, [], { fetchSize: 1e6 })).rows.map((row) => row["[json]"] as string).sort()
+}
+
+function restingRows(client: Client): Promise<string[][]> {
+  const selections = ["k, c, v, s, writetime(v) FROM wide.t", "* FROM wide.by_v", "* FROM wide.n", "* FROM system_schema.tables WHERE keyspace_name = 'wide'"]
+  return Promise.all(selections.map((selection) => rowsOf(client, selection)))
+}
+
+test("backup and restore", async () => {
+  const { path, remove } = temporaryDirectory()
+  let cluster = await startCluster({ nodes: BEFORE })
+  onTestFinished(() => cluster.stop().finally(remove))
+  let client = await cluster.client(1)
+  for (const statement of [
+    "CREATE KEYSPACE thin WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", "CREATE TABLE thin.chain (n int PRIMARY KEY)",
+    "CREATE KEYSPACE wide WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 2}",
+    "CREATE TABLE wide.t (k int, c int, gone int, v int, s set<int>, PRIMARY KEY (k, c)) WITH cdc = true", "CREATE TABLE wide.n (k int PRIMARY KEY, n counter)",
+    "UPDATE wide.t SET gone = 1, v = 2, s = {3} WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)", "ALTER TABLE wide.t DROP gone",
+    "DELETE FROM wide.t WHERE k = 2 AND c > 1", "UPDATE wide.n SET n += 5 WHERE k = 1",
+    "CREATE MATERIALIZED VIEW wide.by_v AS SELECT * FROM wide.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
+  ]) await client.execute(statement)
+  await expect(takeBackup([FIRST], path)).rejects.toThrow(`must name each of the ${BEFORE} nodes`)
+
+  // Each pair is written when the one before is acknowledged, and its rows lie on any nodes: one moment has 1 to n, and -1 to -n.
+  let written = 0
+  let isDone = false
+  const backup = belvedere("backup", "-h", FIRST_ADDRESS, path).finally(() => (isDone = true))
+  for (; !isDone; written++) {
+    await client.batch([written + 1, -written - 1].map((n) => ({ query: "INSERT INTO thin.chain (n) VALUES (?)", params: [n] })), { prepare: true })
+  }
+  expect(await backup).toMatchObject({ code: 0, error: "" })
+  expect(await askNode(FIRST, "listsnapshots", [])).toEqual({ snapshots: [] })
+  const resting = await cluster.until("built", () => restingRows(client), (rows) => rows[1]!.length === 7)
+  await cluster.stop()
+
+  cluster = await startCluster({ nodes: AFTER })
+  client = await cluster.client(1)
+  const factor = String(Math.min(AFTER, 3))
+  await expect(restoreBackup(FIRST, path, "9")).rejects.toThrow("choose a --replication-factor")
+  const file = globSync(`${path}/*/*/*.sst`).at(-1)!
+  const whole = readFileSync(file)
+  writeFileSync(file, whole.with(20, whole[20]! ^ 1))
+  await expect(restoreBackup(FIRST, path, factor)).rejects.toThrow(file)
+  writeFileSync(file, whole)
+  // As a restore that was interrupted leaves it.
+  await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
+  expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)).toMatchObject({ code: 0, error: "" })
+  await expect.poll(() => restingRows(client), { timeout: 20_000 }).toEqual(resting)
+  const chain = await rowsOf(client, "n FROM thin.chain")
+  expect(chain.length).toBeGreaterThan(0)
+  expect(chain).toEqual(Array.from({ length: chain.length / 2 }, (_, n) => [`{"n": ${n + 1}}`, `{"n": ${-n - 1}}`]).flat().sort())
+  await expect(restoreBackup(FIRST, path, factor)).rejects.toThrow("restored into a new cluster")
+}, 180_000)

@@ -1,0 +1,40 @@
+// A backup is a directory:
+//
+//   backup.json                  BackupManifest; written last, so that a directory without it is no backup
+//   HOST-ID/TABLE-ID/N.sst       the SSTables of each node, without those of views and indexes
+//
+// What is bad about it: it holds every replica's copy, and nothing is shared between two backups.
+import { existsSync, readFileSync } from "node:fs"
+import type { RolesDescriptor } from "../../data/roles.ts"
+import type { SchemaDescriptor } from "../../data/schema.ts"
+import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
+
+export const BACKUP_FORMAT = 1
+
+export interface BackupManifest {
+  readonly format: number
+  readonly takenAt: string
+  readonly schema: SchemaDescriptor
+  readonly roles: RolesDescriptor
+  readonly nodes: readonly { readonly hostId: string; readonly tables: readonly SnapshotInfo[] }[]
+}
+
+/** What a node says of its part. */
+export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> & BackupManifest["nodes"][number] & { readonly members: readonly string[] }
+
+export function manifestPath(directory: string): string {
+  return `${directory}/backup.json`
+}
+
+/** Each node's part of each table, with the folder of its files. */
+export function partsOf(directory: string, nodes: BackupManifest["nodes"]): { readonly folder: string; readonly info: SnapshotInfo }[] {
+  return nodes.flatMap(({ hostId, tables }) => tables.map((info) => ({ folder: `${directory}/${hostId}/${info.table.id}`, info })))
+}
+
+export function readManifest(directory: string): BackupManifest {
+  const path = manifestPath(directory)
+  if (!existsSync(path)) throw new Error(`${directory} is no complete backup: it has no backup.json`)
+  const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
+  if (manifest.format !== BACKUP_FORMAT) throw new Error(`${path} has format ${manifest.format}; this release reads ${BACKUP_FORMAT}`)
+  return manifest
+}

@@ -1,0 +1,108 @@
+// A node's steps of a restore (backup/restore-backup.ts). Tables keep their ids, which rows and views refer to.
+import type { Change, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
+import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
+import { canonicalJson } from "../../data/canonical-json.ts"
+import { decodeMutations } from "../../data/decode-mutation.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
+import { rolesPatch } from "../../data/roles.ts"
+import { FIRST_USER_TABLE, type KeyspaceDescriptor, type SchemaDescriptor } from "../../data/schema.ts"
+import type { BackupManifest } from "../backup/backup-manifest.ts"
+import { OperationError } from "../member-operations.ts"
+import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
+import type { NodeParts } from "../wire-node.ts"
+import { type Controls, wholeNumber, withAllData } from "./control.ts"
+
+/** While rows arrive no tombstone may be purged: what it deletes may come later, from another file. */
+const LOADING_GRACE_SECONDS = 1_000_000_000
+const APPLY_TIMEOUT_MS = 30_000
+const WRITE_ATTEMPTS = 5
+const RETRY_MS = 500
+
+type Definitions = Pick<BackupManifest, "schema" | "roles">
+
+export const RESTORE_CONTROLS: Controls = withAllData({
+  restoretables: async (node, parameters, body) => {
+    const { now, schema, isBegun } = await planOf(node, parameters, body)
+    if (isBegun) return
+    if (now.schemaDescriptor.nextTableId !== FIRST_USER_TABLE || now.schemaDescriptor.keyspaces.some(isUsers)) {
+      throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
+    }
+    await change(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
+  },
+  restorerows: async (node, _, body) => {
+    const { schema } = node.metadata.current()
+    if (decodeMutations(body).some(({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS)) {
+      throw new OperationError("These rows are of a table that is not being restored")
+    }
+    const writes: Promise<void>[] = []
+    for (let at = 0; at < body.length; at += body.readUInt32BE(at)) {
+      const mutation = body.subarray(at, at + body.readUInt32BE(at))
+      writes.push(write(node, schema.tableById(firstTable(mutation))?.keyspace ?? "", mutation))
+    }
+    await Promise.all(writes)
+  },
+  restorerest: async (node, parameters, body) => {
+    const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
+    if (!isBegun) throw new OperationError("The schema was changed during the restore")
+    // Roles first: once the schema is whole, a restore is not run again.
+    if (roles.roles.length > 0) await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
+    await change(node, { kind: "schema", expected: now.schemaEpoch, schema })
+  },
+})
+
+/** The backup's definitions as this cluster is to have them; `isBegun`: it has the tables, and waits for rows. */
+async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body: Buffer): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
+  await metadata.reachedNewest()
+  const now = metadata.current()
+  const given = JSON.parse(body.toString()) as Definitions
+  const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
+  const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUsers(keyspace))
+  const schema = { ...given.schema, keyspaces: [...own, ...given.schema.keyspaces.filter(isUsers).map((keyspace) => placed(keyspace, now, factor))] }
+  return { now, schema, roles: given.roles, isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)) }
+}
+
+function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
+  const { class: strategy = "", ...before } = keyspace.replication
+  const room = new Map(strategy.endsWith("SimpleStrategy")
+    ? [["replication_factor", now.nodes.size]]
+    : [...clusterShape(now).dataCenters].map(([name, { nodes }]) => [name, nodes]))
+  const factors = factor === null ? before : Object.fromEntries([...room.keys()].map((name) => [name, String(factor)]))
+  for (const [name, wanted] of Object.entries(factors)) {
+    const nodes = room.get(name) ?? 0
+    if (Number(wanted) <= nodes) continue
+    throw new OperationError(`Keyspace ${keyspace.name} has ${name}: ${wanted}, and there are ${nodes} nodes for that: choose a --replication-factor`)
+  }
+  return { ...keyspace, replication: { class: strategy, ...factors } }
+}
+
+/** Without views, which are built afterwards, and without capture: restored rows are no changes. */
+function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
+  const keyspaces = schema.keyspaces.map((keyspace) => ({
+    ...keyspace,
+    tables: keyspace.tables.filter(({ view }) => view === null)
+      .map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false } })),
+  }))
+  return { ...schema, keyspaces }
+}
+
+function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
+  return canonicalJson([nextTableId, keyspaces.map((each) => ({ ...each, tables: each.tables.map((table) => ({ ...table, epoch: 0, truncationEpoch: 0 })) }))])
+}
+
+function isUsers({ name }: KeyspaceDescriptor): boolean {
+  return !systemKeyspaces().some((system) => system.name === name)
+}
+
+async function change({ metadata, ports: { clock } }: NodeParts, what: Change): Promise<void> {
+  await metadata.waitForAll(await metadata.propose(what), clock.monotonicMs() + APPLY_TIMEOUT_MS)
+}
+
+async function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const error = await new Promise<RequestError | null>((done) => coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done }))
+    if (error === null) return
+    if (attempt === WRITE_ATTEMPTS) throw new OperationError(`${error.message}. Run the restore again when all nodes are up`)
+    await clock.sleep(RETRY_MS * attempt)
+  }
+}
