@@ -107,11 +107,12 @@ export class NodeCoordinator implements Coordinator {
     this.#nearestReads = new NearestReads(deps.store, (command, consistency, sink, completion) => this.#reads.read(command, consistency, sink, completion))
     this.#indexReads = new IndexReads({ deps, view, exchanges, latency }, (command, consistency, sink, completion) => this.read(command, consistency, sink, completion))
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
-    new Replica(deps, readLocally)
+    new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled))
     this.#batches = new BatchLog(deps, view, this.#writes, this)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
     this.timestamps = new WriteTimestamps(deps.clock)
-    this.#paxos = new PaxosProposer(deps, view, this.#requests, this.#writes, this, new PaxosReplica(deps, this.timestamps), this.timestamps)
+    const acceptor = new PaxosReplica(deps, this.timestamps)
+    this.#paxos = new PaxosProposer(deps, view, this.#requests, this.#writes, this, acceptor, this.timestamps)
   }
 
   get batchReplay(): BatchLog["replay"] {
@@ -149,6 +150,18 @@ export class NodeCoordinator implements Coordinator {
       mutations += sent
     })
     return mutations
+  }
+
+  /** See ReadPath.readFrom. Rejects with a RequestError. */
+  readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#reads.readFrom(command, nodes, sink, { done: (error) => (error === null ? resolve() : reject(error)) })
+    })
+  }
+
+  /** Whether this node keeps logged batches that are not finished. */
+  keepsBatches(): Promise<boolean> {
+    return this.#batches.keepsAny()
   }
 
   /** See ReadPath.isOneEnough, ReadPath.readDirect. */

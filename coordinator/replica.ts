@@ -87,7 +87,11 @@ export class Replica {
     acknowledge(router, askers)
   }
 
-  constructor(deps: CoordinatorDeps, readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink)) {
+  /** `fence`: see BulkTurns. */
+  constructor(
+    deps: CoordinatorDeps, readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink),
+    fence: (() => Promise<unknown>) | null = null,
+  ) {
     this.#readLocally = readLocally
     this.#deps = deps
     this.#local = new LocalWrites(deps)
@@ -104,7 +108,7 @@ export class Replica {
     const read = traced((message) => this.#read(message))
     const refuseRead = (message: Message, error: unknown): void => this.#refuse(message, VERB.readFailed, error)
     const turns = new ReadTurns(deps, read, refuseRead)
-    this.#bulk = new BulkTurns(deps, read, refuseRead)
+    this.#bulk = new BulkTurns(deps, read, refuseRead, fence)
     handle(VERB.read, (message) => ((message.flags & READ_FLAG.bulk) === 0 ? turns : this.#bulk).take(message), VERB.readFailed)
   }
 

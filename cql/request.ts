@@ -109,7 +109,7 @@ export interface StatusEvent {
 }
 export interface TopologyEvent {
   readonly kind: "topology"
-  readonly change: "NEW_NODE" | "REMOVED_NODE"
+  readonly change: "NEW_NODE" | "REMOVED_NODE" | "MOVED_NODE"
   readonly address: string
   readonly port: number
 }

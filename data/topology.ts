@@ -28,8 +28,12 @@ export interface NodeDescriptor {
   readonly nativeAddress: string
   readonly nativePort: number
   readonly releaseVersion: string
-  /** Decimal text, 64-bit signed. */
+  /** Decimal text, 64-bit signed. None: the node coordinates requests and owns nothing. */
   readonly tokens: readonly string[]
+  /** While it moves: the tokens that it is about to have instead. */
+  readonly nextTokens?: readonly string[]
+  /** An operator has given it up, and said what is to become of it. It never comes back, and nothing waits for it. */
+  readonly lost?: "remove" | "replace"
   /** Epoch of the last change of this node. */
   readonly epoch: Epoch
 }

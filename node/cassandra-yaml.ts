@@ -23,6 +23,7 @@ const MEBIBYTE = 1024 ** 2
 const SETTINGS: Readonly<Record<string, Convert>> = {
   cluster_name: text("--cluster-name"),
   num_tokens: text("--tokens"),
+  join_ring: flag({ no: "--no-join-ring" }),
   listen_address: address("--address"),
   broadcast_address: address("--broadcast-address"),
   rpc_address: address("--native-address"),

@@ -36,6 +36,8 @@ export interface NodeConfig {
   readonly dataCenter: string
   readonly rack: string
   readonly tokensPerNode: number
+  /** False: a node with an empty data directory takes no tokens, and only coordinates (join_ring); absent: it takes them. */
+  readonly joinRing?: boolean
   /** Of the coordinator; absent: the usual ones. */
   readonly timeouts?: CoordinatorTimeouts
   /** Absent: none. */
@@ -120,6 +122,7 @@ export function settingRows(config: NodeConfig): [string, string][] {
     ["belvedere_version", ownVersion()], ["cluster_name", config.clusterName], ["listen_address", config.address], ["storage_port", String(config.listenPort)],
     ["rpc_address", config.nativeAddress ?? config.address], ["native_transport_port", String(config.nativePort)], ["num_tokens", String(config.tokensPerNode)],
     ["read_request_timeout", `${timeouts.readMs}ms`], ["range_request_timeout", `${timeouts.rangeMs}ms`], ["write_request_timeout", `${timeouts.writeMs}ms`],
+    ["join_ring", String(config.joinRing !== false)],
     ["slow_query_log_timeout", `${config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS}ms`],
     ...Object.entries(config.guardrails ?? {}).map(([name, value]): [string, string] => [name, String(value)]),
     ...securitySettingRows(config.security ?? OPEN), ...storageSettingRows(config.storage),

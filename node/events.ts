@@ -2,6 +2,7 @@
 import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import type { SchemaEvent, TopologyEvent } from "../cql/request.ts"
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../data/schema.ts"
+import type { NodeDescriptor } from "../data/topology.ts"
 import { typeName } from "../data/types/type-name.ts"
 import { isHiddenView } from "../data/shown-table.ts"
 
@@ -68,13 +69,23 @@ function definitions(keyspace: KeyspaceSchema | undefined): Map<string, unknown>
   return new Map(shown.map(([name, table]) => [name, { ...table.descriptor, epoch: 0, truncationEpoch: 0 }]))
 }
 
+/** Drivers know nodes by address, and look a new one up in system.peers at once: it is new when it stands there. */
 export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {
+  const [old, now] = [ownersByAddress(before), ownersByAddress(after)]
   const events: TopologyEvent[] = []
-  for (const [number, node] of after.nodes) {
-    if (!before.nodes.has(number)) events.push({ kind: "topology", change: "NEW_NODE", address: node.nativeAddress, port: node.nativePort })
+  const tell = (change: TopologyEvent["change"], { nativeAddress: address, nativePort: port }: NodeDescriptor): void => {
+    events.push({ kind: "topology", change, address, port })
   }
-  for (const [number, node] of before.nodes) {
-    if (!after.nodes.has(number)) events.push({ kind: "topology", change: "REMOVED_NODE", address: node.nativeAddress, port: node.nativePort })
+  for (const [address, node] of now) {
+    const known = old.get(address)
+    if (known?.node !== node.node) tell("NEW_NODE", node)
+    else if (known !== node && known.tokens.join() !== node.tokens.join()) tell("MOVED_NODE", node)
   }
+  for (const [address, node] of old) if (!now.has(address)) tell("REMOVED_NODE", node)
   return events
+}
+
+function ownersByAddress({ nodes }: Snapshot): Map<string, NodeDescriptor> {
+  const owners = [...nodes.values()].filter(({ state, tokens }) => state !== "joining" && tokens.length > 0)
+  return new Map(owners.map((node) => [`${node.nativeAddress} ${node.nativePort}`, node]))
 }

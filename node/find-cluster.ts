@@ -30,6 +30,9 @@ const MAX_ASKED = 100
 
 /** Begins a cluster or joins one, and makes that durable. Throws JoinRefusedError. */
 export async function findMembership(config: NodeConfig, { hostId }: Identity, network: NodeNetwork, ports: NodePorts, log: Log): Promise<Membership> {
+  if (config.joinRing === false && (config.begin === true || config.seeds.every((seed) => isOwnAddress(config, seed)))) {
+    throw new JoinRefusedError("A node that does not join the ring cannot begin a cluster: name other nodes in --seeds")
+  }
   const membership = config.begin === true ? beginCluster(config, hostId, ports.random) : await new ClusterSearch(config, hostId, network, ports, log).run()
   await writeMembership(ports.disk, config.dataDirectory, membership)
   network.joined({ self: membership.self, clusterId: membership.state.clusterId })

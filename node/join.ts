@@ -28,6 +28,7 @@ import type { NodePorts } from "./ports.ts"
 
 const QUESTION_TIMEOUT_MS = 5000
 const MAX_HOPS = 3
+const MOVING: ControlMessage = ["later", "ownership is moving already: one node joins or leaves at a time"]
 
 export interface JoinQuestion {
   readonly node: NodeDescriptor
@@ -52,7 +53,8 @@ export interface Asker {
 
 /** Asks a node, and the one that it names. Never rejects. */
 export async function askToJoin({ config, hostId, network }: Asker, target: string): Promise<JoinAnswer> {
-  const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), config.tokensPerNode, isFirstSeed(config), config.replace ?? ""])
+  const tokens = config.joinRing === false ? 0 : config.tokensPerNode
+  const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), tokens, isFirstSeed(config), config.replace ?? ""])
   let asked = target
   for (let hops = 0; hops < MAX_HOPS; hops++) {
     const answer = await ask(network, asked, config.listenPort, question)
@@ -111,7 +113,7 @@ export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
   const [, text, tokens, isFirst, replaced] = control
   try {
     const node = JSON.parse(String(text)) as NodeDescriptor
-    const isComplete = typeof node.hostId === "string" && typeof node.listenAddress === "string" && node.listenPort > 0 && Number(tokens) > 0
+    const isComplete = typeof node.hostId === "string" && typeof node.listenAddress === "string" && node.listenPort > 0 && Number.isInteger(tokens) && Number(tokens) >= 0
     return isComplete ? { node, tokens: Number(tokens), isFirst: isFirst === true, replaced: typeof replaced === "string" ? replaced : "" } : null
   } catch {
     return null
@@ -139,7 +141,7 @@ export function answerJoins(host: Host): void {
     if (kind === "member?") {
       const { epoch, nodes } = host.metadata.current()
       const member = [...nodes.values()].find((node) => node.hostId === hostId)
-      reply(encodeControl(["member", epoch, member !== undefined, member === undefined ? 0 : host.diskAge.of(member.node)]))
+      reply(encodeControl(["member", epoch, member !== undefined && member.lost === undefined, member === undefined ? 0 : host.diskAge.of(member.node)]))
       return
     }
     const question = readQuestion(bytes)
@@ -164,7 +166,7 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   })
   const known = nodes.find((node) => node.hostId === asked.hostId)
   const dead = known !== undefined || replaced === "" ? undefined : nodes.find((node) => node.hostId === replaced || node.listenAddress === replaced || `${node.listenAddress}:${node.listenPort}` === replaced)
-  const rival = nodes.find((node) => node !== dead && node.hostId !== asked.hostId && node.listenAddress === asked.listenAddress && node.listenPort === asked.listenPort)
+  const rival = nodes.find((node) => node !== dead && (known === undefined || node.lost === undefined) && node.hostId !== asked.hostId && node.listenAddress === asked.listenAddress && node.listenPort === asked.listenPort)
   if (!metadata.isLeader) {
     // Without the node whose disk was lost there may never be a leader to refuse the one that has taken its place.
     const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length
@@ -172,30 +174,49 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
     const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
     return leader === undefined ? ["later", "no node leads the cluster at the moment"] : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
   }
+  if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
+  // An earlier attempt to take the same place, whose disk is lost as well.
+  if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) return giveUp(host, rival)
   // Members that start together may have been given each other's old addresses.
   if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node))) return ["refused", takenBy(rival)]
-  if (known === undefined && (replaced !== "" || metadata.state().schema.keyspaces.length > 0)) return moveIn(host, question, nodes, dead)
-  const isWishFree = asked.node > 0 && !nodes.some(({ node }) => node === asked.node)
-  const number = known?.node ?? (isWishFree ? asked.node : metadata.state().lastNode + 1)
-  const node: NodeDescriptor = { ...asked, node: number, state: known?.state ?? "normal", tokens: known?.tokens ?? allocateTokens(nodes, tokens, ports.random) }
-  const before = metadata.current().nodes.get(number)
-  if (before === undefined || JSON.stringify({ ...before, epoch: 0 }) !== JSON.stringify({ ...node, epoch: 0 })) await metadata.propose({ kind: "node", node })
+  if (known !== undefined) {
+    const { listenAddress, listenPort, nativeAddress, nativePort } = metadata.current().nodes.get(known.node) ?? known
+    const isThere = listenAddress === asked.listenAddress && listenPort === asked.listenPort && nativeAddress === asked.nativeAddress
+    if (!isThere || nativePort !== asked.nativePort) await metadata.propose({ kind: "addresses", node: asked })
+    return ["welcome", known.node, JSON.stringify(metadata.state())]
+  }
+  const hasData = metadata.state().schema.keyspaces.length > 0
+  if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node)) await metadata.propose({ kind: "remove", node: dead.node })
+  else if (replaced !== "" || (hasData && tokens > 0)) return moveIn(host, question, nodes, dead)
+  // Nodes of a new cluster come in any order. Later no number is used again.
+  const isWishFree = asked.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === asked.node)
+  const number = isWishFree ? asked.node : metadata.state().lastNode + 1
+  const node: NodeDescriptor = { ...asked, node: number, state: "normal", tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random) }
+  await metadata.propose({ kind: "node", node })
   log.info(`${node.listenAddress}:${node.listenPort} state jump to NORMAL`)
   return ["welcome", number, JSON.stringify(metadata.state())]
 }
 
 /** A node that has to be sent data first. */
-async function moveIn({ metadata, heartbeats, ports, log }: Host, { node: asked, tokens, replaced }: JoinQuestion, nodes: readonly NodeDescriptor[], dead: NodeDescriptor | undefined): Promise<ControlMessage> {
+async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestion, nodes: readonly NodeDescriptor[], dead: NodeDescriptor | undefined): Promise<ControlMessage> {
+  const { metadata, heartbeats, ports, log } = host
   if (replaced !== "" && dead === undefined) return ["refused", `Cannot replace ${replaced}: there is no such node`]
+  if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0)) return ["refused", `Cannot replace ${replaced}: join_ring differs`]
   // It may just have died.
   if (dead !== undefined && heartbeats.isAlive(dead.node)) return ["later", `${replaced} is up: only a dead node can be replaced`]
   const state = metadata.state()
-  if (!mayBegin(state, dead?.node ?? 0)) return ["later", "ownership is moving already: one node joins or leaves at a time"]
+  if (!mayBegin(state, dead, asked)) return dead === undefined ? MOVING : giveUp(host, dead)
   const isWishFree = asked.node > state.lastNode
   const node: NodeDescriptor = { ...asked, node: isWishFree ? asked.node : state.lastNode + 1, state: "joining", tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random) }
   await metadata.propose({ kind: "beginMove", move: { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 }, descriptor: node })
   log.info(`${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`)
   return ["welcome", node.node, JSON.stringify(metadata.state())]
+}
+
+/** The move that stands in the way may be waiting for this very node. */
+async function giveUp({ metadata }: Host, { node, lost }: NodeDescriptor): Promise<ControlMessage> {
+  if (lost === undefined) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+  return MOVING
 }
 
 function takenBy({ listenAddress, listenPort, hostId }: NodeDescriptor): string {

@@ -125,6 +125,7 @@ function addNode(program: Command): void {
     .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
     .option("--rack <name>", "rack", DEFAULTS.rack)
     .option("--tokens <count>", "tokens of this node when it joins", integer(1, 256), DEFAULTS.tokensPerNode)
+    .option("--no-join-ring", "own no data and only coordinate requests, until nodetool join")
     .option("--memtable-space <mebibytes>", "memory for rows not yet in SSTables", integer(1, 65536), DEFAULTS.memtableSpaceBytes / 1048576)
     .option("--no-user-defined-functions", "refuse CREATE FUNCTION, and calls of functions made before")
     .option("--function-timeout <ms>", "how long user-defined functions may take for one write or one row", integer(1, 60_000), DEFAULT_SCRIPT_LIMITS.failTimeoutMs)
@@ -164,6 +165,7 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly dataCenter: string
   readonly rack: string
   readonly tokens: number
+  readonly joinRing: boolean
   readonly memtableSpace: number
   readonly autoSnapshot: boolean
   readonly autoRepair: boolean
@@ -210,6 +212,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     dataCenter: options.dataCenter,
     rack: options.rack,
     tokensPerNode: options.tokens,
+    joinRing: options.joinRing,
     ...(options.ignoredSettings === undefined ? {} : { ignoredSettings: options.ignoredSettings }),
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),
     timeouts: { readMs: options.readTimeout, rangeMs: options.rangeTimeout, writeMs: options.writeTimeout },

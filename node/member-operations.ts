@@ -2,9 +2,12 @@
 import type { Change, ClusterMetadata, Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../coordinator/cluster/cluster-metadata.ts"
 import type { MoveKind } from "../coordinator/cluster/move.ts"
+import { factorOf } from "../coordinator/cluster/replication.ts"
 import type { Mover } from "../coordinator/moves/mover.ts"
 import { ownedRanges } from "../coordinator/moves/move-ranges.ts"
+import { MIN_TOKEN, equalTokens, formatToken, parseToken } from "../data/token.ts"
 import type { NodeDescriptor, TokenRange } from "../data/topology.ts"
+import type { Clock } from "../runtime/clock.ts"
 
 /** A request that makes no sense here; its text is for the user. */
 export class OperationError extends Error {
@@ -20,7 +23,10 @@ export interface MemberParts {
   /** Of this node. */
   readonly hostId: string
   readonly metadata: ClusterMetadata
-  readonly mover: Pick<Mover, "copies" | "rebuild">
+  readonly mover: Pick<Mover, "copies" | "rebuild" | "blockers" | "handOver">
+  /** Tokens for this node, which has none. */
+  newTokens(): readonly string[]
+  readonly clock: Clock
   isAlive(node: number): boolean
   /** Bytes of its tables' files, as far as is known. */
   loadOf(node: number): number | null
@@ -39,7 +45,7 @@ export interface MemberStatus {
   readonly rack: string
   readonly tokens: number
   readonly isUp: boolean
-  readonly state: NodeDescriptor["state"]
+  readonly state: ReturnType<typeof stateOf>
   readonly loadBytes: number | null
   /** Part of the ring that it is a replica of, from 0 to 1; null: keyspaces differ. */
   readonly owns: number | null
@@ -56,10 +62,20 @@ export function membersOf({ metadata, isAlive, loadOf }: MemberParts, keyspace: 
   const isAlike = new Set(users.map(({ replication }) => JSON.stringify(replication))).size === 1
   const shown = keyspace ?? (isAlike ? (users[0]?.name ?? null) : null)
   return [...snapshot.nodes.values()].map((node) => ({
-    hostId: node.hostId, address: node.listenAddress, port: node.listenPort, dataCenter: node.dataCenter, rack: node.rack, tokens: node.tokens.length, isUp: isAlive(node.node), state: node.state,
+    hostId: node.hostId, address: node.listenAddress, port: node.listenPort, dataCenter: node.dataCenter, rack: node.rack, tokens: node.tokens.length, isUp: isAlive(node.node), state: stateOf(node),
     loadBytes: loadOf(node.node),
     owns: shown === null ? null : shareOf(snapshot, shown, node.node),
   }))
+}
+
+export function stateOf({ state, tokens, nextTokens }: NodeDescriptor): NodeDescriptor["state"] | "moving" {
+  if (nextTokens === undefined) return state
+  return tokens.length === 0 ? "joining" : "moving"
+}
+
+/** Addresses of the nodes that are down while a move waits for them. */
+export function blockersOf({ metadata, mover }: MemberParts): string[] {
+  return mover.blockers.map((node) => metadata.current().nodes.get(node)?.listenAddress ?? "")
 }
 
 function shareOf(snapshot: Snapshot, keyspace: string, node: number): number {
@@ -76,12 +92,17 @@ function shareOf(snapshot: Snapshot, keyspace: string, node: number): number {
 /** This node hands over what it has and leaves. Resolves when that has begun. */
 export async function decommission(parts: MemberParts, isForced: boolean): Promise<void> {
   const { self, metadata } = parts
-  const { nodes, move } = metadata.current()
-  if (move?.kind === "leave" && move.node === self) return
-  const others = [...nodes.values()].filter(({ node, state }) => node !== self && state === "normal").length
-  if (others === 0) throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
-  if (!isForced) checkFactors(metadata.current(), others)
-  await begin(parts, "leave", self)
+  const { nodes } = metadata.current()
+  const own = nodes.get(self)
+  if (own === undefined || own.state === "leaving") return
+  if (own.tokens.length === 0 && own.nextTokens === undefined) {
+    await parts.mover.handOver()
+    return propose(metadata, { kind: "remove", node: self })
+  }
+  const others = [...nodes.values()].filter(({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0)
+  if (others.length === 0) throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
+  if (!isForced) checkFactors(metadata.current(), own, others)
+  await begin(parts, "leave", null)
 }
 
 /** Of a dead node: others copy what it owned from those that have it, too. Resolves when that has begun. */
@@ -92,7 +113,9 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
   if (found === undefined) throw new OperationError("Host ID not found.")
   if (found.node === self) throw new OperationError("Cannot remove self")
   if (isAlive(found.node)) throw new OperationError(`Node /${found.listenAddress} is alive and owns this ID. Use decommission command to remove it from the ring`)
-  if (move?.kind !== "remove" || move.node !== found.node) await begin(parts, "remove", found.node)
+  if (found.tokens.length === 0 && move?.node !== found.node) await propose(metadata, { kind: "remove", node: found.node })
+  // The leader begins the move, as soon as no other one goes on.
+  else if (found.lost !== "remove") await propose(metadata, { kind: "giveUp", node: found.node, fate: "remove" })
 }
 
 /**
@@ -113,7 +136,7 @@ async function propose(metadata: ClusterMetadata, change: Change): Promise<void>
   try {
     await metadata.propose(change)
   } catch (error) {
-    if (error instanceof StaleSchemaError) throw new OperationError(`Ownership has changed meanwhile (${error.message}): try again`)
+    if (error instanceof StaleSchemaError) throw new OperationError(`Ownership cannot change now: ${error.message}`)
     throw error
   }
 }
@@ -124,13 +147,33 @@ export async function rebuild({ metadata, mover }: MemberParts, dataCenter: stri
   const known = [...new Set([...nodes.values()].map((node) => node.dataCenter))].sort()
   if (dataCenter !== null && !known.includes(dataCenter)) throw new OperationError(`Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${known.join(",")}`)
   if (keyspace !== null && !schema.keyspaces.has(keyspace)) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
-  if (!(await mover.rebuild(keyspace))) throw new OperationError("Node is still rebuilding. Check nodetool netstats.")
+  const outcome = await mover.rebuild(keyspace, dataCenter)
+  if (outcome === "busy") throw new OperationError("Node is still rebuilding. Check nodetool netstats.")
+  if (outcome === "interrupted") throw new OperationError("Ownership has changed meanwhile: try again")
 }
 
-/** Tokens belong to a node for good. */
-export function moveToken({ self, metadata }: MemberParts): never {
-  const tokens = metadata.current().nodes.get(self)?.tokens.length ?? 0
-  throw new OperationError(tokens > 1 ? "This node has more than one token and cannot be moved thusly." : "A node keeps its token: let another one join, and decommission this one")
+/** A node with one token gets another. Resolves with that token when the move has begun, or is over already. */
+export async function moveToken(parts: MemberParts, text: string): Promise<string> {
+  const parsed = parseToken(text)
+  if (parsed === null || equalTokens(parsed, MIN_TOKEN)) throw new UsageError(`For input string: "${text}"`)
+  const token = formatToken(parsed)
+  const { nodes } = parts.metadata.current()
+  const own = nodes.get(parts.self)
+  if (own === undefined || own.tokens.length === 0) throw new OperationError("This node has not joined the ring.")
+  if (own.tokens.length > 1) throw new OperationError("This node has more than one token and cannot be moved thusly.")
+  if ((own.nextTokens ?? own.tokens).includes(token)) return token
+  if ([...nodes.values()].some((node) => node !== own && node.tokens.includes(token))) {
+    throw new OperationError(`target token ${token} is already owned by another node.`)
+  }
+  await begin(parts, "tokens", { ...own, tokens: [token] })
+  return token
+}
+
+/** A node that only coordinates takes its part of the ring. Resolves when that has begun. */
+export async function joinRing(parts: MemberParts): Promise<void> {
+  const own = parts.metadata.current().nodes.get(parts.self)
+  if (own?.tokens.length !== 0) throw new UsageError("This node has already joined the ring.")
+  if (own.nextTokens === undefined) await begin(parts, "tokens", { ...own, tokens: parts.newTokens() })
 }
 
 /** What this node owns of a keyspace, for cleanup. Nothing may be removed while ownership moves. */
@@ -140,23 +183,23 @@ export function rangesToKeep({ self, metadata }: MemberParts, keyspace: string):
   return ownedRanges(snapshot, keyspace, self)
 }
 
-function checkFactors(snapshot: Snapshot, others: number): void {
+function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others: readonly NodeDescriptor[]): void {
   for (const { name } of snapshot.schema.keyspaces.values()) {
-    const { kind, factor } = snapshot.replication(name)
+    const replication = snapshot.replication(name)
+    const factor = factorOf(replication, dataCenter)
+    const { length } = others.filter((other) => replication.kind === "simple" || other.dataCenter === dataCenter)
     const isOfUser = name !== "system" && !name.startsWith("system_")
-    if (!isOfUser || kind === "local" || factor <= others) continue
-    throw new OperationError(`Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${others + 1}). Perform a forceful decommission to ignore.`)
+    if (!isOfUser || replication.kind === "local" || factor <= length) continue
+    throw new OperationError(`Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${length + 1}). Perform a forceful decommission to ignore.`)
   }
 }
 
-async function begin({ metadata }: MemberParts, kind: MoveKind, node: number): Promise<void> {
+async function begin({ self, metadata, clock }: MemberParts, kind: MoveKind, descriptor: NodeDescriptor | null): Promise<void> {
   // The last move may be over but for what nodes still remove.
-  const deadlineMs = performance.now() + CLEAN_MS
-  while (metadata.current().move?.step === "clean" && performance.now() < deadlineMs) await new Promise((resolve) => setTimeout(resolve, 50))
-  try {
-    await metadata.propose({ kind: "beginMove", move: { kind, node, replaced: 0 }, descriptor: null })
-  } catch (error) {
-    if (error instanceof StaleSchemaError) throw new OperationError("Ownership is moving already: one node joins or leaves at a time. Try again when nodetool status shows all nodes as normal")
-    throw error
+  const deadlineMs = clock.monotonicMs() + CLEAN_MS
+  while (metadata.current().move?.step === "clean" && clock.monotonicMs() < deadlineMs) await clock.sleep(50)
+  if (metadata.current().move !== null) {
+    throw new OperationError("Ownership is moving already: one node joins or leaves at a time. Try again when nodetool status shows all nodes as normal")
   }
+  await propose(metadata, { kind: "beginMove", move: { kind, node: self, replaced: 0 }, descriptor })
 }

@@ -76,7 +76,8 @@ export function isOwnAddress(config: NodeConfig, text: string): boolean {
 
 export function isFirstSeed(config: NodeConfig): boolean {
   const [first] = config.seeds
-  return first === undefined || isOwnAddress(config, first)
+  // A node that owns nothing begins no cluster.
+  return config.joinRing !== false && (first === undefined || isOwnAddress(config, first))
 }
 
 /** A new cluster of this one node. */

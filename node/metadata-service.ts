@@ -259,7 +259,7 @@ export class MetadataService implements ClusterMetadata {
     const { raft } = this.#replica
     const { router, isAlive } = this.#options
     return chooseVoters({
-      self: router.self, voters: raft.voters, members: [...this.#snapshot.nodes.values()].filter(({ state }) => state !== "left"),
+      self: router.self, voters: raft.voters, members: [...this.#snapshot.nodes.values()].filter(({ tokens }) => tokens.length > 0),
       goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)), isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= KEPT_ENTRIES,
     })
   }

@@ -1,4 +1,5 @@
 // What an operator's requests get of a node that is wired.
+import { allocateTokens } from "../coordinator/cluster/token-allocation.ts"
 import type { StoreOperations } from "../storage/store-operations.ts"
 import { OperationError } from "./member-operations.ts"
 import type { OperationParts } from "./operations.ts"
@@ -11,7 +12,8 @@ export function operationParts(parts: NodeParts): OperationParts {
   const { ports: { clock }, self, identity: { hostId }, metadata, heartbeats, store, coordinator, system } = parts
   return {
     members: {
-      self, hostId, metadata, isAlive: (node) => heartbeats.isAlive(node), loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
+      self, hostId, metadata, clock, isAlive: (node) => heartbeats.isAlive(node), loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
+      newTokens: () => allocateTokens(metadata.current().nodes.values(), parts.config.tokensPerNode, parts.ports.random),
       mover: parts.mover, drain: () => drainNode(parts), mode: () => modeOf(parts),
     },
     schema: () => metadata.current().schema, storage: store.operations as StoreOperations, nowMicros: () => clock.nowMicros(),

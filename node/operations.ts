@@ -2,7 +2,7 @@
 // command line's nodetool is its client. Verbs carry nodetool's names.
 import { tableElement } from "../cql/describe/describe-elements.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../data/schema.ts"
-import { type MemberParts, OperationError, assassinate, decommission, membersOf, moveToken, rangesToKeep, rebuild, removeNode } from "./member-operations.ts"
+import { type MemberParts, OperationError, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rangesToKeep, rebuild, removeNode } from "./member-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
 import type { Buffer, Maybe } from "../runtime/pure.ts"
 import type { SnapshotInfo } from "../storage/directory/snapshots.ts"
@@ -46,7 +46,15 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     await rebuild(members, parameters.get("datacenter"), parameters.get("keyspace"))
     return {}
   },
-  move: ({ members }) => moveToken(members),
+  move: async ({ members }, parameters) => ({ token: await moveToken(members, parameters.get("token") ?? "") }),
+  join: async ({ members }) => {
+    await joinRing(members)
+    return {}
+  },
+  moveprogress: ({ members }) => ({
+    members: membersOf(members, null), self: members.hostId, tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
+    blockers: blockersOf(members),
+  }),
   drain: async ({ members }) => ({ isNew: await members.drain() }),
   netstats: ({ members }) => Promise.resolve({ mode: members.mode(), copies: members.mover.copies }),
   cleanup: async (parts, parameters) => {

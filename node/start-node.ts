@@ -3,8 +3,10 @@
 // Start: links to the peers are opened and heartbeats sent; addresses that have changed are announced; the client port is opened last.
 // Stop: clients are answered and sent away, the links closed, the log synced. Nothing is lost without it either.
 import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
+import { isLost } from "../coordinator/cluster/moves.ts"
 import { schemaEvents, topologyEvents } from "./events.ts"
 import { answerJoins, askToJoin, whyNotBack } from "./join.ts"
+import { stateOf } from "./member-operations.ts"
 import { JoinRefusedError, describeSelf, isOwnAddress } from "./membership.ts"
 import { OPEN } from "./security-settings.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
@@ -95,10 +97,11 @@ async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts):
   const isJoining = (): boolean => metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
   if (isJoining()) log.info("JOINING: waiting for the data that this node is to own")
   while (isJoining()) await clock.sleep(20)
+  if (!metadata.current().nodes.has(self)) refuse("left")
 }
 
 function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot): void {
-  if (before.nodes.has(parts.self) && !snapshot.nodes.has(parts.self)) {
+  if (!isLost(before, parts.self) && isLost(snapshot, parts.self)) {
     parts.log.info("DECOMMISSIONED: this node owns nothing any more, and can be stopped")
     stopTransports(parts)
   }
@@ -109,9 +112,9 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   parts.heartbeats.beat()
 }
 
-function setPeers({ network }: NodeParts, { nodes, move }: Snapshot): void {
-  // Who is replaced is not dialled any more: the node in its place may have its address, and would take both links for the same one.
-  const members = [...nodes.values()].filter(({ node }) => node !== move?.replaced)
+function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
+  // Who is lost is not dialled any more: the node in its place may have its address, and would take both links for the same one.
+  const members = [...snapshot.nodes.values()].filter(({ node }) => !isLost(snapshot, node))
   network.setPeers(members.map(({ node, hostId, listenAddress, listenPort }) => ({ node, hostId, address: listenAddress, port: listenPort })))
 }
 
@@ -130,7 +133,7 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
   while (!parts.isStopped && !isKnown()) {
     const known = metadata.current().nodes.get(self)
     if (metadata.isLeader && known !== undefined) {
-      await metadata.propose({ kind: "node", node: { ...now, node: self, tokens: known.tokens } })
+      await metadata.propose({ kind: "addresses", node: now })
       return
     }
     for (const target of othersOf(parts)) {
@@ -159,7 +162,7 @@ function peerChanged({ log, metadata, protocol, hints, views, scrubber }: NodePa
   const peer = metadata.current().nodes.get(node)
   if (peer === undefined) return
   log.info(`${peer.listenAddress}:${peer.listenPort} is now ${change}`)
-  protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
+  if (peer.tokens.length > 0) protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
   if (change === "UP") {
     hints.nodeUp(node)
     views.nodeUp(node)
@@ -197,8 +200,9 @@ export async function drainNode(parts: NodeParts): Promise<boolean> {
 
 /** Cassandra's word for what the node is doing. */
 export function modeOf({ self, metadata, isDrained, isReady }: NodeParts): string {
-  const state = metadata.current().nodes.get(self)?.state
-  if (state === undefined) return "DECOMMISSIONED"
+  const node = metadata.current().nodes.get(self)
+  if (node === undefined) return "DECOMMISSIONED"
+  const state = stateOf(node)
   if (isDrained) return "DRAINED"
   return state === "normal" && !isReady ? "STARTING" : state.toUpperCase()
 }

@@ -268,7 +268,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const coordinator = new NodeCoordinator({
     self, store: local, router, metadata, liveness: heartbeats, clock, random: random.child("coordinator"), hints, voided, waiting, derive: views.derive, virtualTables: createVirtualTables(system),
     timeouts, changes: storage.changes, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
-    bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
+    bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() }, writesSettled: () => local.writesSettled(),
     figureSizes: config.figureSizes,
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
     ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
@@ -279,11 +279,11 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   })
   const mover = new Mover({
     self, metadata, liveness: heartbeats, clock, maxMutationBytes: maxMutationBytes(config.storage), log: (line) => base.log.info(line),
-    read: (command, consistency, sink, completion) => coordinator.read(command, consistency, sink, completion), beginCopy: () => coordinator.beginCopy(),
+    readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink), writesSettled: () => local.writesSettled(), beginCopy: () => coordinator.beginCopy(),
     files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
     isLeader: () => metadata.isLeader, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
-    owes: () => views.pending > 0 || [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0),
+    owes: async () => views.pending > 0 || [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
   })
   const scrubber = new Scrubber({
     self, incarnation: base.identity.incarnation, router, metadata, liveness: heartbeats, voided, clock, store: () => local, log: (line) => base.log.info(line), reportBug: bugs.report,

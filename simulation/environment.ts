@@ -131,13 +131,18 @@ export class Environment {
 
   /** Mends links and disks, starts who is down; then so much time passes. */
   async settle(cluster: SimulatedCluster, ms: number): Promise<void> {
+    this.calm(cluster)
+    for (const node of this.nodes) if (!cluster.isRunning(node)) await cluster.restart(node)
+    await cluster.sleep(ms)
+  }
+
+  /** Mends links and disks. */
+  calm(cluster: SimulatedCluster): void {
     const { hub } = cluster.simulation
     cluster.heal()
     hub.conditions = { delayMinMs: 0.1, delayMaxMs: 0.5, dropRate: 0, duplicateRate: 0 }
     hub.setStalls(null)
     for (const node of this.nodes) cluster.simulation.disk(node).stalls = null
-    for (const node of this.nodes) if (!cluster.isRunning(node)) await cluster.restart(node)
-    await cluster.sleep(ms)
   }
 
   /** In the form that SIMULATION_KNOBS takes. */

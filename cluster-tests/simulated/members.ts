@@ -2,7 +2,7 @@
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { operationParts } from "../../node/operation-parts.ts"
 import { type Answer, OPERATIONS } from "../../node/operations.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
@@ -26,6 +26,24 @@ export async function createTables(cluster: SimulatedCluster, factor: number, ro
   await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
   for (let k = 0; k < rows; k++) await run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`)
   await cluster.sleep(2000)
+}
+
+export async function startMembers(options: ClusterOptions & { readonly factor: number; readonly rows?: number }): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ simulation: JOBS, warned: () => undefined, ...options })
+  await createTables(cluster, options.factor, options.rows)
+  return cluster
+}
+
+/** What `createTables` has written, as `rowsOf` gives it. */
+export function firstRows(count: number): string[] {
+  return Array.from({ length: count }, (_, k) => `${k} ${k}`).sort()
+}
+
+/** Lets time pass until nothing moves and there are so many members. */
+export async function untilMembers(cluster: SimulatedCluster, count: number): Promise<void> {
+  await cluster.simulation.run(() => cluster.state.move === null && cluster.state.nodes.length === count, { maxMs: 60_000 })
+  // Until all have heard of it.
+  await cluster.sleep(500)
 }
 
 /** As nodetool does, without letting time pass. */

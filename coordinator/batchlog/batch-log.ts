@@ -25,7 +25,7 @@ import { TimeUuids } from "../requests/time-uuids.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { BatchReplay } from "./batch-replay.ts"
-import { type LoggedBatch, batchMutation, removalMutation } from "./batch-rows.ts"
+import { BatchSink, type LoggedBatch, batchMutation, batchesCommand, removalMutation } from "./batch-rows.ts"
 
 const COPIES = 2
 
@@ -57,6 +57,12 @@ export class BatchLog {
 
   stop(): void {
     this.replay.stop()
+  }
+
+  async keepsAny(): Promise<boolean> {
+    const page = new BatchSink(this.#table())
+    await this.#deps.store.read(batchesCommand(this.#table(), 1, null), page)
+    return page.batches.length > 0
   }
 
   /** The bytes are copied before this returns. `readAt`: as Coordinator.write. */
@@ -134,7 +140,8 @@ export class BatchLog {
     const view = this.#view
     const { nodes } = view.snapshot()
     const own = nodes.get(view.self)
-    const others = [...nodes.values()].filter(({ node, state }) => node !== view.self && state !== "left" && state !== "joining" && view.isAlive(node) && view.isInOwnDataCenter(node))
+    const others = [...nodes.values()].filter(({ node, state, tokens }) =>
+      node !== view.self && state === "normal" && tokens.length > 0 && view.isAlive(node) && view.isInOwnDataCenter(node))
     if (others.length === 0) return [view.self]
     const shift = this.#deps.random.below(others.length)
     const turned = [...others.slice(shift), ...others.slice(0, shift)]

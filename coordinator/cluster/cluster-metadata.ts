@@ -15,6 +15,8 @@ export type Change =
   | { readonly kind: "schemaPatch"; readonly expected: Epoch; readonly patch: SchemaPatch; readonly owner?: string }
   /** Adds a node, or alters it; refused when its number is another host's. */
   | { readonly kind: "node"; readonly node: NodeDescriptor }
+  /** A member is reached elsewhere now. Nothing else is taken from the descriptor. */
+  | { readonly kind: "addresses"; readonly node: NodeDescriptor }
   | { readonly kind: "remove"; readonly node: number }
   | MoveChange
   /** A table's data before this entry is void. */

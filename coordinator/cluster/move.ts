@@ -6,8 +6,9 @@ import type { ReplicationOptions } from "./replication.ts"
 /**
  * join: a node comes, with data to be sent to it. replace: it comes in the place of one that is dead. leave: a node goes and is there to hand over.
  * remove: it is dead. replication: ALTER KEYSPACE has given a keyspace more replicas, or fewer, or others.
+ * tokens: a member gets other tokens, or its first ones.
  */
-export type MoveKind = "join" | "replace" | "leave" | "remove" | "replication"
+export type MoveKind = "join" | "replace" | "leave" | "remove" | "replication" | "tokens"
 
 export interface Move {
   /** Of its beginning: names it. */
@@ -25,11 +26,13 @@ export interface Move {
 }
 
 export type MoveChange =
-  | { readonly kind: "beginMove"; readonly move: Pick<Move, "kind" | "node" | "replaced">; /** Who comes. */ readonly descriptor: NodeDescriptor | null }
+  | { readonly kind: "beginMove"; readonly move: Pick<Move, "kind" | "node" | "replaced">; /** Who comes, or what it is to be. */ readonly descriptor: NodeDescriptor | null }
   /** The node is done with the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
   /** On to what comes after `from`. */
   | { readonly kind: "nextStep"; readonly move: Epoch; readonly from: Move["step"] }
+  /** See NodeDescriptor.lost. */
+  | { readonly kind: "giveUp"; readonly node: number; readonly fate: NonNullable<NodeDescriptor["lost"]> }
   /** Back to the old owners. Only while copying. */
   | { readonly kind: "abandonMove"; readonly move: Epoch }
 

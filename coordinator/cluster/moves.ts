@@ -8,15 +8,16 @@
 // A write needs the acknowledgements of its level from the old and from the new owners each (writes/moving-ranges.ts), so that a read of either
 // finds it. Nobody may own a range again before it has removed what it had of it: rows that were deleted meanwhile would be back.
 //
-// What moves is said by the states of nodes (joining, leaving) and by keyspaces that are read by other options than they have.
+// What moves is said by the states of nodes (joining, leaving), by their next tokens, and by keyspaces that are read by other options than they have.
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { StaleSchemaError } from "./cluster-metadata.ts"
+import { type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { Move, MoveChange, Ownership } from "./move.ts"
 
 /** Throws StaleSchemaError, and then nothing has changed. The caller sets the epochs. */
 export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): Partial<Ownership> {
   if (change.kind === "beginMove") return begin(state, change, epoch)
+  if (change.kind === "giveUp") return giveUp(state, change, epoch)
   const { move } = state
   if (move === null || move.epoch !== change.move) throw new StaleSchemaError("another move goes on, or none")
   switch (change.kind) {
@@ -28,40 +29,82 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
       return next(state, move, epoch)
     case "abandonMove":
       if (move.step !== "copy") throw new StaleSchemaError("new owners are read already")
-      return abandon(state, move)
+      return abandon(state, move, epoch)
   }
 }
 
+/** Moves that an earlier release began say so by their kind alone. */
+export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: number): boolean {
+  const member = nodes.get(node)
+  return member === undefined || member.lost !== undefined || (member.state === "leaving" && (move?.kind === "replace" || move?.kind === "remove"))
+}
+
 function begin(state: Ownership, { move, descriptor }: MoveChange & { kind: "beginMove" }, epoch: Epoch): Partial<Ownership> {
-  const leaving = move.kind === "join" || move.kind === "replication" ? 0 : move.kind === "replace" ? move.replaced : move.node
-  if (!mayBegin(state, leaving)) throw new StaleSchemaError("another move goes on")
-  const gone = state.nodes.find(({ node }) => node === leaving)
-  if (leaving !== 0 && gone?.state !== "normal") throw new StaleSchemaError(`node ${leaving} owns nothing`)
-  if (descriptor !== null && state.nodes.some(({ node, hostId }) => node === descriptor.node || hostId === descriptor.hostId)) throw new StaleSchemaError(`node ${descriptor.node} is a member`)
-  const nodes = state.nodes.map((node): NodeDescriptor => (node === gone ? { ...node, state: "leaving", epoch } : node))
-  if (descriptor !== null) nodes.push({ ...descriptor, state: "joining", epoch })
+  const { kind } = move
+  const subject = kind === "join" || kind === "replication" ? 0 : kind === "replace" ? move.replaced : move.node
+  const old = state.nodes.find(({ node }) => node === subject)
+  if (!mayBegin(state, kind === "replace" ? old : undefined, descriptor)) throw new StaleSchemaError("another move goes on")
+  if (subject !== 0 && old?.state !== "normal") throw new StaleSchemaError(`node ${subject} owns nothing`)
+  if (kind === "leave" || kind === "tokens") checkNobodyLost(state)
+  const changed = (node: NodeDescriptor): NodeDescriptor => {
+    if (kind === "tokens") return { ...node, nextTokens: descriptor?.tokens ?? node.tokens, epoch }
+    return { ...node, state: "leaving", epoch, ...(kind === "replace" || kind === "remove" ? { lost: kind } : {}) }
+  }
+  const nodes = state.nodes.map((node) => (node === old ? changed(node) : node))
+  if (descriptor !== null) {
+    const others = state.nodes.filter((node) => node !== old)
+    if (others.some(({ node, hostId }) => node === descriptor.node || hostId === descriptor.hostId)) {
+      throw new StaleSchemaError(`node ${descriptor.node} is a member`)
+    }
+    if (others.some(({ tokens }) => tokens.some((token) => descriptor.tokens.includes(token)))) throw new StaleSchemaError("a token is taken")
+    if (kind !== "tokens") nodes.push({ ...descriptor, state: "joining", epoch })
+  }
   return { move: beginning(move, epoch), nodes: nodes.sort((a, b) => a.node - b.node) }
+}
+
+/** Before live nodes give ranges up: these could go to one that is lost. Throws StaleSchemaError. */
+export function checkNobodyLost({ nodes }: Ownership): void {
+  const lost = nodes.find((node) => node.lost !== undefined)
+  if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} is yet to be removed or replaced`)
+}
+
+function giveUp(state: Ownership, { node: number, fate }: MoveChange & { kind: "giveUp" }, epoch: Epoch): Partial<Ownership> {
+  const { move } = state
+  const marked = (more: Partial<NodeDescriptor>): NodeDescriptor[] =>
+    state.nodes.map((node) => (node.node === number ? { ...node, ...more, lost: fate, epoch } : node))
+  const nodes = marked({})
+  if (move?.step !== "copy") return { nodes }
+  // Nobody waits for the lost one's copy any more, so no live owner may give a range up to it.
+  if (move.kind === "replication") return { nodes: marked({ state: "leaving" }), move: beginning(move, epoch) }
+  const isPointless = move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && move.node === number)
+  return isPointless ? abandon({ move, nodes }, move, epoch) : { nodes }
 }
 
 export function beginning(move: Pick<Move, "kind" | "node" | "replaced">, epoch: Epoch): Move {
   return { ...move, epoch, step: "copy", since: epoch, done: [] }
 }
 
-/** One that is over but for nodes that have yet to remove what they own no more stands in the way of all but the end of these nodes. */
-export function mayBegin({ move, nodes }: Ownership, leaving: number): boolean {
-  return move === null || (move.step === "clean" && nodes.every(({ node }) => node === leaving || move.done.includes(node)))
+/**
+ * Nobody may gain a range before it has cleaned up. A node that takes a dead one's place on the same rack is the only one to gain
+ * anything: it need not wait for that, so that the nodes of a whole rack can be replaced one after the other.
+ */
+export function mayBegin({ move }: Ownership, dead: NodeDescriptor | undefined, heir: NodeDescriptor | null): boolean {
+  return move === null || (move.step === "clean" && dead !== undefined && dead.dataCenter === heir?.dataCenter && dead.rack === heir.rack)
 }
 
 function next(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
   if (move.step === "copy") return { move: { ...move, step: "switch", since, done: [] } }
   if (move.step === "clean") return { move: null }
   // The old owners own nothing more.
-  const nodes = state.nodes.filter((node) => node.state !== "leaving").map((node): NodeDescriptor => (node.state === "joining" ? { ...node, state: "normal" } : node))
+  const nodes = state.nodes.filter((node) => node.state !== "leaving")
+    .map(({ nextTokens, ...node }): NodeDescriptor => ({ ...node, state: "normal", tokens: nextTokens ?? node.tokens }))
   return { move: { ...move, step: "clean", since, done: [] }, nodes, readReplications: {} }
 }
 
-function abandon(state: Ownership, { kind }: Move): Partial<Ownership> {
-  const nodes = state.nodes.filter((node) => node.state !== "joining").map((node): NodeDescriptor => (node.state === "leaving" ? { ...node, state: "normal" } : node))
-  // More replicas cannot be taken back: they are copied to by another move.
-  return { move: null, nodes: kind === "replication" ? state.nodes : nodes }
+/** What was copied in vain is removed: it gets no deletions any more. */
+function abandon(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
+  if (move.kind === "replication") throw new StaleSchemaError("replication is taken back by ALTER KEYSPACE")
+  const nodes = state.nodes.filter((node) => node.state !== "joining")
+    .map(({ nextTokens: _, ...node }): NodeDescriptor => ({ ...node, state: "normal" }))
+  return { move: { ...move, step: "clean", since, done: [] }, nodes }
 }

@@ -48,6 +48,9 @@ interface Owned {
   readonly high: number
   readonly low: number
   readonly node: NodeDescriptor
+  /** On today's ring, and on tomorrow's. */
+  readonly isNow: boolean
+  readonly isLater: boolean
 }
 
 export class TokenRing {
@@ -111,10 +114,11 @@ function sortedTokens(nodes: Iterable<NodeDescriptor>): Owned[] {
   const owned: Owned[] = []
   for (const node of nodes) {
     if (node.state === "left") continue
-    for (const text of node.tokens) {
+    const { state, tokens, nextTokens = tokens } = node
+    for (const text of new Set([...tokens, ...nextTokens])) {
       const token = parseToken(text)
       assert(token !== null, `node ${node.node} has a token ${text}`)
-      owned.push({ ...token, node })
+      owned.push({ ...token, node, isNow: state !== "joining" && tokens.includes(text), isLater: state !== "leaving" && nextTokens.includes(text) })
     }
   }
   // Two nodes with one token cannot be told apart by the ring; the node's number decides, on every node alike.
@@ -122,7 +126,7 @@ function sortedTokens(nodes: Iterable<NodeDescriptor>): Owned[] {
 }
 
 function buildRing(owned: readonly Owned[], replication: Replication, since: Epoch, isSwitched: boolean): KeyspaceRing {
-  const [now, later] = [owned.filter(({ node }) => node.state !== "joining"), owned.filter(({ node }) => node.state !== "leaving")]
+  const [now, later] = [owned.filter(({ isNow }) => isNow), owned.filter(({ isLater }) => isLater)]
   const [readRing, otherRing] = isSwitched ? [later, now] : [now, later]
   const { readers } = replication
   const moving = readers !== null || now.length !== owned.length || later.length !== owned.length

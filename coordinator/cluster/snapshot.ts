@@ -8,7 +8,7 @@ import { rolesAfterSchema } from "../../cql/roles/resources.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { Move, Ownership } from "./move.ts"
-import { applyMove, beginning } from "./moves.ts"
+import { applyMove, beginning, checkNobodyLost } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
@@ -75,12 +75,14 @@ export function applyChange(state: MetadataState, change: Change): MetadataState
       return withOwner(state, applySchema(state, change.expected, patchSchema(state.schema, change.patch), epoch), change.owner)
     case "node":
       return applyNode(state, change.node, epoch)
+    case "addresses": {
+      const { hostId, listenAddress, listenPort, nativeAddress, nativePort } = change.node
+      const moved = { listenAddress, listenPort, nativeAddress, nativePort, epoch }
+      return { ...state, epoch, nodes: state.nodes.map((node) => (node.hostId === hostId ? { ...node, ...moved } : node)) }
+    }
     case "remove":
-      return {
-        ...state, epoch, ringEpoch: epoch,
-        nodes: state.nodes.filter(({ node }) => node !== change.node),
-        viewBuilds: state.viewBuilds.filter(({ node }) => node !== change.node),
-      }
+      return applyRemove(state, change.node, epoch)
+    case "giveUp":
     case "beginMove":
     case "nextStep":
     case "abandonMove": {
@@ -126,6 +128,7 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
   const isMove = movesData(state, schema)
   // Who has copied already would lack the rest, and who cleans up would remove what it is to own again.
   if (isMove && state.move !== null) throw new StaleSchemaError("ownership is moving")
+  if (isMove) checkNobodyLost(state)
   const ids = new Set(keyspaces.flatMap(({ tables }) => tables.flatMap(({ id, indexes = [] }) => [id, ...indexes.map((index) => index.id)])))
   return {
     ...state, epoch, schemaEpoch: epoch, schema: { ...schema, keyspaces },
@@ -195,11 +198,21 @@ function applyNode(state: MetadataState, given: NodeDescriptor, epoch: Epoch): M
   // Two leaders, one after the other, may have given the same number away.
   if (old !== undefined && old.hostId !== node.hostId) throw new StaleSchemaError(`node ${node.node} is ${old.hostId}`)
   const nodes = [...state.nodes.filter((other) => other !== old), node].sort((a, b) => a.node - b.node)
-  return { ...state, epoch, ringEpoch: old !== undefined && owns(old) === owns(node) ? state.ringEpoch : epoch, nodes, lastNode: Math.max(state.lastNode, node.node) }
+  return { ...state, epoch, ringEpoch: owns(old) === owns(node) ? state.ringEpoch : epoch, nodes, lastNode: Math.max(state.lastNode, node.node) }
 }
 
-function owns({ state, dataCenter, rack, tokens }: NodeDescriptor): string {
-  return JSON.stringify([state, dataCenter, rack, tokens])
+function applyRemove(state: MetadataState, gone: number, epoch: Epoch): MetadataState {
+  const stays = ({ node }: { readonly node: number }): boolean => node !== gone
+  const next = { ...state, epoch, nodes: state.nodes.filter(stays), viewBuilds: state.viewBuilds.filter(stays) }
+  if (owns(state.nodes.find(({ node }) => node === gone)) === "") return next
+  // What is to be copied has changed.
+  return { ...next, ringEpoch: epoch, move: state.move?.step === "copy" ? beginning(state.move, epoch) : state.move }
+}
+
+/** What of a node the ring depends on. */
+function owns(node: NodeDescriptor | undefined): string {
+  if (node === undefined || (node.nextTokens ?? node.tokens).length === 0) return ""
+  return JSON.stringify([node.state, node.dataCenter, node.rack, node.tokens])
 }
 
 function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): MetadataState {

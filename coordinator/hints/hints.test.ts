@@ -355,13 +355,13 @@ describe("hints", () => {
     expect([setting.delivered, setting.files()]).toEqual([[], []])
   })
 
-  test("for a node that left the cluster are forgotten", async () => {
+  test("for a node that left the cluster are delivered all the same", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "v", 1))
     await setting.pass(10)
     setting.cluster.change({ kind: "remove", node: 2 })
     await setting.pass(2000)
-    expect(setting.files()).toEqual([])
+    expect([setting.delivered.length, setting.files()]).toEqual([1, []])
   })
 
   test("a torn tail ends a file; damage is reported and left aside", async () => {

@@ -4,7 +4,7 @@
 //    A peer that has been away for longer than the window, or for which too much is kept already, gets no more: only
 //    repair can bring it up to date then.
 // 2. While a peer is up its files are delivered (hint-delivery.ts).
-// 3. Hints of a node that has left the cluster are removed.
+// 3. Hints of a node that has left the cluster are delivered as well: they go to the owners of their ranges.
 //
 // A disk that refuses something is disk_failure_policy's matter; whatever that says, the other hints are delivered.
 //
@@ -242,19 +242,15 @@ export class Hints implements HintSink {
   }
 
   #tick(): void {
-    const { clock, metadata, intervalMs = INTERVAL_MS } = this.#options
+    const { clock, intervalMs = INTERVAL_MS } = this.#options
     if (this.#stopped) return
-    const { nodes } = metadata.current()
-    for (const peer of this.#peers.values()) {
-      if (nodes.has(peer.node)) this.#begin(peer)
-      else this.#forget(peer)
-    }
+    for (const peer of this.#peers.values()) this.#begin(peer)
     this.#timer = clock.after(intervalMs, () => this.#tick())
   }
 
-  /** The node has left the cluster, or an operator gives its hints up. */
+  /** An operator gives the peer's hints up. */
   #forget(peer: PeerHints): void {
-    if (peer.isDelivering || nodesUnknown(this.#options.metadata)) return
+    if (peer.isDelivering) return
     this.writeOut()
     peer.seal()
     this.#peers.delete(peer.node)
@@ -270,16 +266,12 @@ export class Hints implements HintSink {
 
   #begin(peer: PeerHints): void {
     const delivery = this.#delivery
-    if (this.#isHalted || delivery === null || peer.isDelivering || peer.isEmpty || !this.#options.liveness.isAlive(peer.node)) return
+    if (this.#isHalted || delivery === null || peer.isDelivering || peer.isEmpty) return
+    if (!this.#options.liveness.isAlive(peer.node) && this.#options.metadata.current().nodes.has(peer.node)) return
     if (this.#options.clock.monotonicMs() < peer.pausedUntilMs) return
     peer.isDelivering = true
     void delivery.deliverAll(peer).finally(() => {
       peer.isDelivering = false
     })
   }
-}
-
-/** Before the first snapshot names any node nothing is known to have left. */
-function nodesUnknown(metadata: ClusterMetadata): boolean {
-  return metadata.current().nodes.size === 0
 }

@@ -44,9 +44,8 @@ export class CopiedPage implements RowSink {
     Buffer.from(memory).set(this.#out.view())
     return memory
   }
-  *mutations(): Generator<Buffer> {
-    const all = this.#out.view()
-    for (let at = 0; at < all.length; at += all.readUInt32BE(at)) yield all.subarray(at, at + all.readUInt32BE(at))
+  mutations(): Generator<Buffer> {
+    return mutationsIn(this.#out.view())
   }
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
@@ -80,4 +79,8 @@ export class CopiedPage implements RowSink {
   #take(made: Iterable<{ readonly mutation: Buffer }>): void {
     for (const { mutation } of made) this.#out.bytes(mutation)
   }
+}
+
+export function* mutationsIn(all: Buffer): Generator<Buffer> {
+  for (let at = 0; at < all.length; at += all.readUInt32BE(at)) yield all.subarray(at, at + all.readUInt32BE(at))
 }

@@ -9,9 +9,11 @@ import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { type ClusterMetadata, type Liveness, MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import type { Move, MoveChange } from "../cluster/move.ts"
+import { isLost } from "../cluster/moves.ts"
+import { sourcesOfMove, sourcesOfRebuild } from "./copy-sources.ts"
 import { awaited, isKnownByQuorums, missingRanges, ownedRanges } from "./move-ranges.ts"
 import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
-import { OwnershipCopy, type OwnershipCopyPlan, deadNode } from "./ownership-copy.ts"
+import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import type { CopierDeps, CopyFigures } from "./table-copy.ts"
 
 const LOOK_EVERY_MS = 500
@@ -24,8 +26,10 @@ export interface MoverOptions extends CopierDeps {
   readonly liveness: Liveness
   /** This node leads the metadata log. */
   isLeader(): boolean
-  /** What this node has for others that are up: view entries, hints. */
-  owes(): boolean
+  /** What this node has for others that are up: view entries, hints, logged batches. */
+  owes(): Promise<boolean>
+  /** Resolves when all writes that this node has begun to apply have ended. */
+  writesSettled(): Promise<void>
   /** Removes all of the table that lies outside of the ranges. */
   cleanUp(table: TableId, owned: () => readonly TokenRange[]): Promise<void>
   /** Of moves, and of `rebuild`. */
@@ -39,6 +43,8 @@ export class Mover {
   #step = ""
   /** The last one that this node had to do. */
   #copying: OwnershipCopy | null = null
+  /** Resolves when the last copy for a move has ended, however. */
+  #copied: Promise<void> = Promise.resolve()
   #isRebuilding = false
   #isProposing = false
   #isStopped = false
@@ -69,6 +75,14 @@ export class Mover {
     this.#timer = this.#options.clock.after(LOOK_EVERY_MS, () => this.#lookOn())
   }
 
+  /** For people: nodes that are down, and that the move waits for as far as this node knows. */
+  get blockers(): readonly NodeId[] {
+    const { metadata, liveness } = this.#options
+    const snapshot = metadata.current()
+    const unfinished = (awaited(snapshot) ?? []).filter((node) => snapshot.move?.done.includes(node) === false)
+    return [...new Set([...unfinished, ...(this.#copying?.awaited ?? [])])].filter((node) => !liveness.isAlive(node) && !isLost(snapshot, node))
+  }
+
   #look(): void {
     const snapshot = this.#options.metadata.current()
     const { move } = snapshot
@@ -93,7 +107,9 @@ export class Mover {
     const { move } = snapshot
     if (this.#isProposing) return
     if (move === null) {
-      if (isUnread(snapshot)) this.#propose({ kind: "beginMove", move: { kind: "replication", node: 0, replaced: 0 }, descriptor: null })
+      const removed = [...snapshot.nodes.values()].find(({ lost }) => lost === "remove")
+      if (removed !== undefined) this.#propose({ kind: "beginMove", move: { kind: "remove", node: removed.node, replaced: 0 }, descriptor: null })
+      else if (isUnread(snapshot)) this.#propose({ kind: "beginMove", move: { kind: "replication", node: 0, replaced: 0 }, descriptor: null })
       return
     }
     const waitingFor = awaited(snapshot)
@@ -106,7 +122,7 @@ export class Mover {
     const { self, liveness, metadata } = this.#options
     const knows = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
     // Nobody reads at a dead one.
-    return isKnownByQuorums(snapshot, (node) => node === deadNode(snapshot.move) || knows(node)) && [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))
+    return isKnownByQuorums(snapshot, (node) => isLost(snapshot, node) || knows(node)) && [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))
   }
 
   #propose(change: MoveChange): void {
@@ -136,38 +152,57 @@ export class Mover {
     }
     if (move.step === "copy") await this.#copy(move, goesOn)
     if (move.step === "clean") await this.#clean(goesOn)
-    while (goesOn() && move.kind === "leave" && move.node === self && this.#options.owes()) await clock.sleep(PAUSE_MS)
+    if (move.step === "copy" && move.kind === "leave" && move.node === self) await this.handOver(goesOn)
     while (goesOn() && !this.#options.metadata.current().move?.done.includes(self)) {
       await this.#made({ kind: "stepDone", move: move.epoch, step: move.step, node: self })
       await clock.sleep(PAUSE_MS)
     }
   }
 
-  /** Copies anew all that this node owns, or one keyspace of it: for one that may lack something. False: it does so already. */
-  async rebuild(keyspace: string | null): Promise<boolean> {
-    if (this.#isRebuilding) return false
+  /** Resolves when this node has nothing more for others. */
+  async handOver(goesOn = (): boolean => !this.#isStopped): Promise<void> {
+    while (goesOn() && (await this.#options.owes())) await this.#options.clock.sleep(PAUSE_MS)
+  }
+
+  /**
+   * Copies anew all that this node owns, or one keyspace of it, from one data centre or from all: for a node that may lack something.
+   * "busy": it does so already. "interrupted": ranges have got other owners.
+   */
+  async rebuild(keyspace: string | null, dataCenter: string | null): Promise<"done" | "busy" | "interrupted"> {
+    if (this.#isRebuilding) return "busy"
     this.#isRebuilding = true
+    const { self, rebuilding, metadata, liveness } = this.#options
+    const snapshot = metadata.current()
+    const names = [...snapshot.schema.keyspaces.keys()]
+    const goesOn = (): boolean => !this.#isStopped && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
     try {
-      const { self, rebuilding } = this.#options
-      const snapshot = this.#options.metadata.current()
       await this.#copyAll({
-        title: "Rebuild", snapshot, checkpoint: new Checkpoint(rebuilding, 0), goesOn: () => !this.#isStopped,
+        title: "Rebuild", snapshot, checkpoint: new Checkpoint(rebuilding, 0), goesOn,
         rangesOf: (name) => (keyspace === null || name === keyspace ? ownedRanges(snapshot, name, self) : []),
+        sourcesOf: (_name, placement) => sourcesOfRebuild(metadata.current(), liveness, self, placement, dataCenter),
       })
+      if (!goesOn()) return "interrupted"
       // The next one begins at the beginning.
       await rebuilding.write(null)
+      return "done"
     } finally {
       this.#isRebuilding = false
     }
-    return true
   }
 
   async #copy(move: Move, goesOn: () => boolean): Promise<void> {
-    const { self, metadata, checkpoint } = this.#options
+    const { self, metadata, liveness, checkpoint } = this.#options
+    // One that was given up may still write its checkpoint.
+    await this.#copied
+    if (!goesOn()) return
     const snapshot = metadata.current()
-    await this.#copyAll({
-      title: nameOf(move), snapshot, checkpoint: new Checkpoint(checkpoint, move.epoch), goesOn, rangesOf: (keyspace, kind) => missingRanges(snapshot, keyspace, self, kind),
+    const copying = this.#copyAll({
+      title: nameOf(move), snapshot, checkpoint: new Checkpoint(checkpoint, move.epoch), goesOn,
+      rangesOf: (keyspace, kind) => missingRanges(snapshot, keyspace, self, kind),
+      sourcesOf: (keyspace, placement, isView) => sourcesOfMove(metadata.current(), liveness, keyspace, placement, isView),
     })
+    this.#copied = copying.catch(() => undefined)
+    await copying
   }
 
   async #copyAll(plan: OwnershipCopyPlan): Promise<void> {
@@ -177,11 +212,15 @@ export class Mover {
 
   async #clean(goesOn: () => boolean): Promise<void> {
     const { self, metadata, cleanUp } = this.#options
+    // Nothing may arrive behind the cleaning: neither rows of a copy that was given up, nor writes that wait.
+    await this.#copied
+    await this.#options.writesSettled()
     const snapshot = metadata.current()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
       if (snapshot.ranges(name).every(({ placement }) => placement.write.includes(self))) continue
-      const owned = ownedRanges(snapshot, name, self)
-      for (const { id, kind } of tables.values()) if ((kind === "table" || kind === "view") && goesOn()) await cleanUp(id, () => owned)
+      // Asked when the files are chosen: a node that was assassinated meanwhile leaves ranges to this one.
+      const owned = (): TokenRange[] => ownedRanges(metadata.current(), name, self)
+      for (const { id, kind } of tables.values()) if ((kind === "table" || kind === "view") && goesOn()) await cleanUp(id, owned)
     }
   }
 }
@@ -194,5 +233,5 @@ function isUnread(snapshot: Snapshot): boolean {
 function nameOf({ kind, node, replaced }: Move): string {
   if (kind === "replication") return "ALTER KEYSPACE"
   if (kind === "replace") return `Node ${node} in the place of node ${replaced}`
-  return `${{ join: "JOINING", leave: "LEAVING", remove: "REMOVING" }[kind]} node ${node}`
+  return `${{ join: "JOINING", leave: "LEAVING", tokens: "MOVING", remove: "REMOVING" }[kind]} node ${node}`
 }

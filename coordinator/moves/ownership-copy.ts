@@ -1,11 +1,16 @@
 // Everything that this node lacks of ranges, keyspace by keyspace and table by table (table-copy.ts).
 import type { TableSchema } from "../../data/schema.ts"
-import type { TokenRange } from "../../data/topology.ts"
+import { unwrap } from "../../data/token.ts"
+import type { Placement, TokenRange } from "../../data/topology.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
-import type { Move } from "../cluster/move.ts"
+import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Checkpoint } from "./checkpoint.ts"
-import { type CopierDeps, type CopyFigures, TableCopy } from "./table-copy.ts"
+import type { Sources } from "./copy-sources.ts"
+import { copyProposals } from "./paxos-copy.ts"
+import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
+
+const WAIT_MS = 200
 
 export interface OwnershipCopyPlan {
   /** For the log. */
@@ -13,19 +18,20 @@ export interface OwnershipCopyPlan {
   readonly snapshot: Snapshot
   readonly checkpoint: Checkpoint
   rangesOf(keyspace: string, kind: TableSchema["kind"]): readonly TokenRange[]
+  sourcesOf(keyspace: string, placement: Placement, isView: boolean): Sources
   /** False: nobody needs it any more. */
   goesOn(): boolean
 }
 
 export interface OwnershipCopyDeps extends CopierDeps {
-  readonly self: NodeId
   readonly metadata: ClusterMetadata
-  readonly liveness: Liveness
 }
 
 export class OwnershipCopy {
   /** Table by table. */
   readonly figures: CopyFigures[] = []
+  /** Owners that the copy has had to wait for, until it ends. */
+  readonly awaited = new Set<NodeId>()
   readonly #deps: OwnershipCopyDeps
   readonly #plan: OwnershipCopyPlan
 
@@ -44,36 +50,62 @@ export class OwnershipCopy {
       log(`${title}: copying ${length} ranges of ${name}`)
       // Base tables first: rows that come to them tell their views.
       const stored = [...tables.values()].filter(({ kind }) => kind === "table" || kind === "view").sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
+      if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name)) await this.#copyProposals(name)
       for (const table of stored) if (goesOn()) await this.#copyTable(table, rangesOf(name, table.kind))
     }
+    this.awaited.clear()
     const [rows, bytes] = [this.figures.reduce((sum, one) => sum + one.rows, 0), this.figures.reduce((sum, one) => sum + one.bytes, 0)]
     log(`${title}: copied ${rows} rows, ${(bytes / 1e6).toFixed(1)} MB, in ${((clock.monotonicMs() - startedMs) / 1000).toFixed(1)} s`)
   }
 
-  async #copyTable(table: TableSchema, wanted: readonly TokenRange[]): Promise<void> {
-    const { self, liveness, log, metadata } = this.#deps
-    const { snapshot, checkpoint, goesOn } = this.#plan
-    const [first] = wanted
-    if (first === undefined) return
-    const { read, since } = snapshot.placement(table.keyspace, first.end.high, first.end.low)
-    const isGone = (node: NodeId): boolean => node === deadNode(snapshot.move)
-    const ranges = checkpoint.rangesOf(table.id, since, wanted.filter(({ end }) => {
-      const isLost = snapshot.placement(table.keyspace, end.high, end.low).read.every(isGone)
-      if (isLost) log(`No replica is left of a range of ${table.keyspace}.${table.name}: its rows are lost`)
-      return !isLost
+  async #copyProposals(keyspace: string): Promise<void> {
+    const { snapshot, rangesOf, goesOn } = this.#plan
+    await Promise.all(Array.from({ length: RANGES_AT_ONCE }, async (_, worker) => {
+      for (const range of rangesOf(keyspace, "table").flatMap(unwrap).filter((_range, index) => index % RANGES_AT_ONCE === worker)) {
+        while (goesOn() && !(await this.#tryProposals(snapshot, keyspace, range))) await this.#deps.clock.sleep(WAIT_MS)
+      }
     }))
-    const { dataCenters } = snapshot.replication(table.keyspace).readers ?? snapshot.replication(table.keyspace)
+    await this.#deps.durable()
+  }
+
+  async #tryProposals({ schema }: Snapshot, keyspace: string, range: TokenRange): Promise<boolean> {
+    try {
+      for (const source of (await this.#sources(keyspace, range, false)) ?? []) await copyProposals(this.#deps, schema, keyspace, range, source)
+      return true
+    } catch (error) {
+      if (kindOfError(error) !== "expected") throw error
+      return false
+    }
+  }
+
+  /** Waits until enough of them are up. Null: nobody needs the copy any more. */
+  async #sources(keyspace: string, { end }: TokenRange, isView: boolean): Promise<readonly NodeId[] | null> {
+    const { title, snapshot, sourcesOf, goesOn } = this.#plan
+    while (goesOn()) {
+      const { nodes, awaited } = sourcesOf(keyspace, snapshot.placement(keyspace, end.high, end.low), isView)
+      if (awaited.length === 0) return nodes
+      for (const node of awaited.filter((one) => !this.awaited.has(one))) {
+        this.awaited.add(node)
+        this.#deps.log(`${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is dead for good, remove or replace it`)
+      }
+      await this.#deps.clock.sleep(WAIT_MS)
+    }
+    return null
+  }
+
+  async #copyTable(table: TableSchema, wanted: readonly TokenRange[]): Promise<void> {
+    const { metadata } = this.#deps
+    const { snapshot, checkpoint, goesOn } = this.#plan
+    if (wanted.length === 0) return
+    const { since } = snapshot.placement(table.keyspace, 0, 0)
+    const ranges = checkpoint.rangesOf(table.id, since, wanted)
+    const now = (): TableSchema | null => metadata.current().schema.tableById(table.id)
     const copy = new TableCopy(this.#deps, {
-      table, ranges, owners: read.length, hasDataCenters: dataCenters.size > 1, isOwner: read.includes(self), isAnyoneUp: () => read.some((node) => !isGone(node) && liveness.isAlive(node)),
+      table, ranges, now, sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
       // A table that is dropped has no rows any more.
-      goesOn: () => goesOn() && metadata.current().schema.tableById(table.id) !== null, reached: () => checkpoint.save(table.id, since, ranges),
+      goesOn: () => goesOn() && now() !== null, reached: () => checkpoint.save(table.id, since, ranges),
     })
     this.figures.push(copy.figures)
     await copy.run()
   }
-}
-
-/** Who is replaced or removed; 0: nobody. */
-export function deadNode(move: Move | null): NodeId {
-  return move?.kind === "replace" ? move.replaced : move?.kind === "remove" ? move.node : 0
 }

@@ -5,30 +5,24 @@
 //      indexes) go through the log instead, one by one: slower, and told to the views like every write.
 //   3. Once a chunk is durable, so is how far it reaches (checkpoint.ts): whoever is interrupted goes on from there.
 //
-// A base table is read from so many replicas that every write which a quorum acknowledged is found; where they differ they are repaired first, so that
-// what is copied some replica has told its views. A view is read from one owner: what others know beside that is still owed to it, and so to
-// this node as well (docs/views.md, section 8).
-import { CONSISTENCY, type Consistency, type RequestError, UnavailableError } from "../../cql/errors.ts"
+// Sources (copy-sources.ts) that differ are repaired first, so that some replica has told its views of whatever is copied.
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import { quorum } from "../cluster/consistency.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import { Buffer } from "../../runtime/pure.ts"
 import type { CopyTime } from "../node-coordinator.ts"
-import type { Completion } from "../requests/coordinator.ts"
-import { CopiedPage } from "./copied-page.ts"
+import { CopiedPage, mutationsIn } from "./copied-page.ts"
 
-const RANGES_AT_ONCE = 8
+export const RANGES_AT_ONCE = 8
 const PAGE_BYTES = 512 << 10
 const CHUNK_BYTES = 16 << 20
 const FIRST_ROWS = 100
 const MOST_ROWS = 10_000
 const RETRY_MS = 1000
-/** After that what those owners know who are up has to do. */
-const PATIENCE_MS = 60_000
-const LEVELS: readonly Consistency[] = [CONSISTENCY.one, CONSISTENCY.one, CONSISTENCY.two, CONSISTENCY.three]
 
 /** A store that takes rows as files. */
 export interface RowFiles {
@@ -40,7 +34,8 @@ export interface RowFiles {
 export interface CopierDeps {
   readonly clock: Clock
   readonly maxMutationBytes: number
-  read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void
+  /** See NodeCoordinator.readFrom. */
+  readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
   beginCopy(): CopyTime
   /** Null: the store has none. */
   readonly files: RowFiles | null
@@ -59,13 +54,10 @@ export interface CopiedRange {
 export interface CopyPlan {
   readonly table: TableSchema
   readonly ranges: readonly CopiedRange[]
-  /** How many there are of a token now; with several data centres a quorum of each is asked. */
-  readonly owners: number
-  readonly hasDataCenters: boolean
-  /** This node is one of them: its own answer alone brings nothing new. */
-  readonly isOwner: boolean
-  /** Someone else than those who are gone for good is up. */
-  isAnyoneUp(): boolean
+  /** The table as it is now; null: dropped. */
+  now(): TableSchema | null
+  /** Waits until there are enough. None: no owner is left. Null: nobody needs the copy any more. */
+  sources(range: TokenRange): Promise<readonly NodeId[] | null>
   /** False: nobody needs the copy any more. */
   goesOn(): boolean
   /** `upTo` of the ranges has changed. Resolves when that is durable. */
@@ -82,20 +74,19 @@ export interface CopyFigures {
   rangesDone: number
 }
 
-/** With answers of so many of `owners` replicas every write that a quorum acknowledged is found. */
-export function copyLevel(owners: number): Consistency {
-  return LEVELS[owners - quorum(owners) + 1] ?? CONSISTENCY.quorum
+interface ChunkPage {
+  readonly memory: SharedArrayBuffer
+  readonly time: CopyTime
+  isVoid(): boolean
 }
 
 export class TableCopy {
   readonly figures: CopyFigures
   readonly #deps: CopierDeps
   readonly #plan: CopyPlan
-  /** Null: rows go through the log. */
-  readonly #files: RowFiles | null
   readonly #left: CopiedRange[]
   /** Pages that are not durable yet, and how far they reach. */
-  #chunk: { readonly memory: SharedArrayBuffer; isVoid(): boolean }[] = []
+  #chunk: ChunkPage[] = []
   #chunkBytes = 0
   #reached = new Map<CopiedRange, Token>()
   #saving: Promise<void> = Promise.resolve()
@@ -106,7 +97,6 @@ export class TableCopy {
     const { table, ranges } = plan
     this.#deps = deps
     this.#plan = plan
-    this.#files = table.views.length === 0 && table.indexes.length === 0 ? deps.files : null
     this.#left = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
     this.figures = { keyspace: table.keyspace, table: table.name, rows: 0, bytes: 0, ranges: ranges.length, rangesDone: ranges.length - this.#left.length }
   }
@@ -122,6 +112,12 @@ export class TableCopy {
     } finally {
       end?.()
     }
+  }
+
+  /** Null: rows go through the log. A view or an index may be made at any time. */
+  get #files(): RowFiles | null {
+    const table = this.#plan.now()
+    return table?.views.length === 0 && table.indexes.length === 0 ? this.#deps.files : null
   }
 
   get #goesOn(): boolean {
@@ -140,10 +136,9 @@ export class TableCopy {
     const range = { start: part.upTo, end: part.range.end }
     let after: ReadCommand["after"] = null
     while (this.#goesOn) {
-      // Before it is read: what is truncated from now on does not come back.
-      const time = this.#deps.beginCopy()
-      const page = await this.#read(range, after)
-      if (page === null) return
+      const found = await this.#read(range, after)
+      if (found === null) return
+      const { page, time } = found
       await this.#take(page, time)
       after = page.last
       // The partition at hand may go on.
@@ -161,7 +156,7 @@ export class TableCopy {
     this.figures.rows += page.rows
     this.figures.bytes += page.bytes
     if (page.bytes === 0) return
-    if (this.#files !== null) this.#chunk.push({ memory: page.shared(), isVoid: () => time.isVoid(id) })
+    if (this.#files !== null) this.#chunk.push({ memory: page.shared(), time, isVoid: () => time.isVoid(id) })
     else for (const mutation of page.mutations()) await time.apply(mutation)
     this.#chunkBytes += page.bytes
   }
@@ -174,47 +169,49 @@ export class TableCopy {
       this.#chunkBytes = 0
       this.#reached = new Map()
       if (reached.size === 0) return
-      if (this.#files === null) await this.#deps.durable()
-      else if (chunk.length > 0) await this.#files.ingest(this.#plan.table.id, chunk)
+      if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
+      // Asked again: the build of an index that was made meanwhile has not seen the new file.
+      if (this.#files === null) for (const { memory, time } of chunk) for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
+      await this.#deps.durable()
       for (const [part, token] of reached) part.upTo = token
       await this.#plan.reached()
     })
     return this.#saving
   }
 
-  /** Waits for owners that are down or slow. When those that are up cannot vouch for every write for long, they have to do. Null: nobody needs it any more. */
-  async #read(range: TokenRange, after: ReadCommand["after"]): Promise<CopiedPage | null> {
+  /** Waits for owners that are down or slow. Null: nobody needs it any more. */
+  async #read(range: TokenRange, after: ReadCommand["after"]): Promise<{ page: CopiedPage; time: CopyTime } | null> {
     const { clock, log, maxMutationBytes } = this.#deps
-    const { table, owners, hasDataCenters, isOwner, isAnyoneUp } = this.#plan
-    const sinceMs = clock.monotonicMs()
-    let level = table.kind === "view" && !isOwner ? CONSISTENCY.one : hasDataCenters ? CONSISTENCY.eachQuorum : copyLevel(owners)
+    const { table } = this.#plan
     while (this.#goesOn) {
       const page = new CopiedPage(table, maxMutationBytes, after)
+      const sources = await this.#plan.sources(range)
+      if (sources === null) return null
+      // Before it is read: what is truncated from now on does not come back.
+      const time = this.#deps.beginCopy()
+      if (sources.length === 0) {
+        log(`No replica is left to copy a range of ${table.keyspace}.${table.name} from`)
+        return { page, time }
+      }
       try {
-        await this.#readOnce({ range, after }, level, page)
+        await this.#readOnce({ range, after }, sources, page)
         if (page.rows > 0) this.#rowsPerPage = Math.max(1, Math.min(MOST_ROWS, 4 * this.#rowsPerPage, Math.floor((PAGE_BYTES * page.rows) / page.bytes)))
-        return page
+        return { page, time }
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
         this.#rowsPerPage = Math.max(1, this.#rowsPerPage >> 1)
-        if (error instanceof UnavailableError && level !== CONSISTENCY.one && clock.monotonicMs() - sinceMs > PATIENCE_MS && isAnyoneUp()) {
-          log(`Too few replicas are left of a range of ${table.keyspace}.${table.name}: writes that only the others had are lost`)
-          level = CONSISTENCY.one
-        }
         await clock.sleep(RETRY_MS)
       }
     }
     return null
   }
 
-  #readOnce({ range, after }: Pick<ReadCommand, "after"> & { readonly range: TokenRange }, consistency: Consistency, sink: RowSink): Promise<void> {
+  #readOnce({ range, after }: Pick<ReadCommand, "after"> & { readonly range: TokenRange }, sources: readonly NodeId[], sink: RowSink): Promise<void> {
     const command: ReadCommand = {
-      table: this.#plan.table, nowSeconds: Math.floor(this.#deps.clock.nowMicros() / 1e6), target: { kind: "range", range }, slices: null, reversed: false,
+      table: this.#plan.now() ?? this.#plan.table, nowSeconds: Math.floor(this.#deps.clock.nowMicros() / 1e6), target: { kind: "range", range }, slices: null, reversed: false,
       limit: this.#rowsPerPage, perPartitionLimit: NO_LIMIT, after, isBulk: true,
     }
-    return new Promise((resolve, reject) => {
-      this.#deps.read(command, consistency, sink, { done: (error: RequestError | null) => (error === null ? resolve() : reject(error)) })
-    })
+    return this.#deps.readFrom(command, sources, sink)
   }
 }
 

@@ -58,7 +58,7 @@ import type { PaxosReplica } from "./paxos-replica.ts"
 import { commitMutation } from "./paxos-table.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 import { untilDurable } from "./until-durable.ts"
-import { isAlone, ownedSince, participantsOf } from "./voters.ts"
+import { isAlone, ownedSince, participantsOf, placementOf } from "./voters.ts"
 
 const MAX_BACKOFF_MS = 100
 
@@ -225,7 +225,14 @@ export class PaxosProposer {
   async #rounds(attempt: Attempt): Promise<Proposal> {
     const { clock, random, timeouts } = this.#deps
     let hasDoubted = false
+    let witnesses: readonly number[] = []
     for (;;) {
+      const { read, next, write } = placementOf(this.#view, attempt)
+      if (!attempt.own.areOpen) witnesses = write
+      // Owners that have come since know the latest proposal, but not what became of this attempt's.
+      else if (![read, next].some((owners) => owners.every((node) => witnesses.includes(node)))) {
+        throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
+      }
       const participants = participantsOf(this.#view, attempt)
       attempt.required = participants.required
       if (clock.monotonicMs() >= attempt.untilMs) throw casTimeout(attempt.serial, 0, participants.required, attempt.contentions)
@@ -272,6 +279,7 @@ export class PaxosProposer {
           break
         }
         case "propose":
+          if (ownedSince(this.#view, attempt) !== since) return { kind: "contended", newest: round.ballot }
           effect = await this.#ask(attempt, round, this.#proposeQuestion(attempt, round, effect.proposal))
           break
         case "finished":

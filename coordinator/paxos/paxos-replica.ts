@@ -90,6 +90,11 @@ export class PaxosReplica {
     })
   }
 
+  /** Resolves when all steps that have been asked for so far are taken. */
+  settled(): Promise<unknown> {
+    return this.#queue.settled()
+  }
+
   #paxos(): TableSchema {
     return paxosTable(this.#deps.metadata.current().schema)
   }
@@ -132,14 +137,14 @@ export class PaxosReplica {
 
   #serve(message: Message, requiredEpoch: number, table: number, key: Buffer, work: (table: TableSchema, isLate: () => boolean) => Promise<() => void>): void {
     const { router, timeouts, reportBug, waiting: all } = this.#deps
-    const { from, requestId, epoch, patienceMs, trace } = message
+    const { from, requestId, patienceMs, trace } = message
     let waiting: WaitingRequest | null = null
     const answer = async (): Promise<void> => {
       all.admit(message)
       const begun = all.begin(message)
       waiting = begun
       await caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
-      const write = await router.tracing.run(trace, () => work(this.#table(table, key, epoch), () => begun.isLate))
+      const write = await router.tracing.run(trace, () => work(this.#table(table, key, requiredEpoch), () => begun.isLate))
       waiting = null
       trace?.end()
       if (!begun.end()) return
@@ -155,7 +160,7 @@ export class PaxosReplica {
     })
   }
 
-  /** Throws Refusal when the sender is behind in a way that matters. */
+  /** Throws Refusal when the sender is behind in a way that matters. Not by the envelope: a question may be repeated in a newer one. */
   #table(id: number, key: Buffer, senderEpoch: number): TableSchema {
     const snapshot = this.#deps.metadata.current()
     const table = snapshot.schema.tableById(id)

@@ -11,10 +11,11 @@ import type { LocalStore, RowSink } from "../../data/local-store.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { isLiveCell } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
-import { decodeRow, encodeClustering } from "../../data/row-format.ts"
+import { clusteringEnd, clusteringStart, decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
+import type { Token } from "../../data/topology.ts"
 import { parseUuid } from "../../data/types/uuids.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
@@ -108,6 +109,49 @@ class StateSink implements RowSink {
     const id = columnId(this.#paxos, name)
     const cell = this.#row?.cells.find(({ column }) => column === id)
     return cell === undefined || !isLiveCell(cell, this.#nowSeconds) ? null : (cell.value as Buffer)
+  }
+}
+
+/**
+ * A page of another node's system.paxos, as mutations that make this node accept the latest proposal of each partition of a keyspace.
+ * A commit becomes a mere acceptance: to know of a commit says that one has its rows. The next round finishes it if need be.
+ */
+export class LatestProposals implements RowSink {
+  readonly mutations: Buffer[] = []
+  live = 0
+  last: ReadCommand["after"] = null
+  readonly #paxos: TableSchema
+  readonly #tables: ReadonlyMap<string, TableSchema>
+  readonly #nowSeconds: number
+
+  constructor(schema: Schema, keyspace: string, nowSeconds: number) {
+    const tables = [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].filter(({ kind }) => kind === "table")
+    this.#paxos = paxosTable(schema)
+    this.#tables = new Map(tables.map((table) => [clusteringOf(table).toString("hex"), table]))
+    this.#nowSeconds = nowSeconds
+  }
+  partition({ high, low }: Token, key: Uint8Array): void {
+    this.last = { token: { high, low }, key: Buffer.from(key), clustering: null }
+  }
+  rangeTombstone(): void {}
+  partitionEnd(): void {}
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+    assert(this.last !== null, "a row has a partition")
+    const clustering = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes as Buffer, from)))
+    this.last = { ...this.last, clustering }
+    if (live) this.live++
+    const table = this.#tables.get(clustering.toString("hex"))
+    if (table === undefined) return true
+    const sink = new StateSink(this.#paxos, this.#nowSeconds, 0)
+    sink.row(bytes, from, to)
+    // A commit has removed all proposals up to it.
+    const { accepted, committed } = sink.state()
+    const latest = accepted ?? committed
+    if (latest === null) return true
+    // It expires when the original does.
+    const seconds = Math.floor(latest.ballot.micros / 1e6)
+    this.mutations.push(acceptMutation(this.#paxos, table, Buffer.from(this.last.key), latest, seconds))
+    return true
   }
 }
 

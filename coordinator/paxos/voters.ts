@@ -20,7 +20,7 @@ interface Voting {
   readonly commit: Consistency | null
 }
 
-function placementOf(view: ClusterView, { table, key }: Pick<Voting, "table" | "key">): Placement {
+export function placementOf(view: ClusterView, { table, key }: Pick<Voting, "table" | "key">): Placement {
   const token = tokenOf(key)
   return view.snapshot().placement(table.keyspace, token.high, token.low)
 }
@@ -30,12 +30,10 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
   const { serial } = attempt
   const placement = placementOf(view, attempt)
   if (placement === LOCAL_PLACEMENT) return { contacts: [view.self], required: 1 }
-  // Owners to be get every commit, but lack the promises of before: they have no vote. When they have just taken over, others may
-  // still ask the old ones: until everybody knows, a majority of both is needed.
-  const isSwitching = view.snapshot().move?.step === "switch"
-  const nodes = (isSwitching ? placement.write : placement.read).filter((node) => view.counts(node, serial))
+  // While the range moves a majority of both is needed: new owners learn by their copy only what was decided before it began.
+  const nodes = placement.write.filter((node) => view.counts(node, serial))
   const contacts = nodes.filter((node) => view.isAlive(node))
-  const required = isSwitching ? Math.max(majorityAmong(placement.read, nodes), majorityAmong(placement.next, nodes)) : (nodes.length >>> 1) + 1
+  const required = Math.max(majorityAmong(placement.read, nodes), majorityAmong(placement.next, nodes))
   if (contacts.length < required || nodes.length === 0) throw new UnavailableError(serial, required, contacts.length)
   return { contacts, required }
 }
@@ -45,7 +43,6 @@ export function isAlone(view: ClusterView, attempt: Voting): boolean {
   const { table, serial, commit } = attempt
   const { read, write } = placementOf(view, attempt)
   if (read.length !== 1 || write.length !== 1 || read[0] !== view.self || write[0] !== view.self || !view.counts(view.self, serial)) return false
-  if (view.snapshot().move?.step === "switch") return false
   return commit === null || (commit !== CONSISTENCY.eachQuorum && view.requiredForWrite(table.keyspace, commit) === 1)
 }
 

@@ -5,6 +5,8 @@
 //   more bytes than `stream_throughput_outbound` allows    it waits until they are allowed
 //
 // Whoever copies has few such reads in flight: that is all the credit there is.
+//
+// INVARIANT: a read sees all that this node took on before it had the reader's metadata epoch. Such writes did not go to the new owner.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Message, MessageHandler } from "../requests/messages.ts"
@@ -37,6 +39,8 @@ export class BulkTurns {
   readonly #refuse: (message: Message, error: unknown) => void
   readonly #queue: Waiting[] = []
   #isResting = false
+  readonly #fence: (() => Promise<unknown>) | null
+  #fencedEpoch = 0
   /** What the store had done when the last of these reads had ended. */
   #operations = 0
   /** What it has done for others since `#lookedMs`. */
@@ -46,7 +50,12 @@ export class BulkTurns {
   /** Until when the bytes that were sent take what is allowed. */
   #paidUntilMs = 0
 
-  constructor(deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">, read: MessageHandler, refuse: (message: Message, error: unknown) => void) {
+  /** `fence` resolves when all writes that this node has taken on are applied. */
+  constructor(
+    deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">, read: MessageHandler, refuse: (message: Message, error: unknown) => void,
+    fence: (() => Promise<unknown>) | null = null,
+  ) {
+    this.#fence = fence
     this.#deps = deps
     this.#limits = deps.bulk ?? NO_LIMITS
     this.#read = read
@@ -77,6 +86,12 @@ export class BulkTurns {
   }
 
   #next(): void {
+    const epoch = this.#queue[0]?.message.epoch ?? 0
+    if (this.#fence !== null && epoch > this.#fencedEpoch) {
+      this.#fencedEpoch = epoch
+      void this.#fence().then(() => this.#next())
+      return
+    }
     this.#isResting = false
     const next = this.#queue.shift()
     if (next === undefined) return

@@ -118,6 +118,8 @@ export class Exchanges {
     const { table, target } = command
     const token = target.kind === "partition" ? target.token : target.range.end
     const snapshot = this.#view.snapshot()
+    // Also of system.paxos, which has no owners: the source must know of the move.
+    if (command.isBulk === true) return snapshot.epoch
     return Math.max(snapshot.placement(table.keyspace, token.high, token.low).since, tableEpoch(snapshot, table.id))
   }
 
@@ -181,6 +183,13 @@ export class Exchanges {
   #finish(exchange: ReadExchange, error: RequestError | null): void {
     if (exchange.isDone) return
     if (exchange.requestId !== 0) this.#requests.remove(exchange)
+    if (exchange.waiting.length > 0 && exchange.command.isBulk !== true) this.#measureLate(exchange)
     exchange.finish(error)
+  }
+
+  /** Their answers will find nobody. Unmeasured, a replica that always loses against a spare would be asked first for ever. */
+  #measureLate({ waiting, startedMs }: ReadExchange): void {
+    const atLeastMs = this.#deps.clock.monotonicMs() - startedMs
+    for (const node of waiting) this.#latency.measured(node, Math.max(2 * atLeastMs, this.#latency.averageMs(node)))
   }
 }

@@ -67,6 +67,12 @@ export class ReadPath {
     else this.#readReplicas(command, placement.read, consistency, sink, completion)
   }
 
+  /** From exactly these nodes, merged and repaired where they differ. Nobody else is asked when one fails, or has newer metadata. */
+  readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink, completion: Completion): void {
+    const replicas = { required: nodes.length, contacts: [...nodes], spares: [] }
+    new DigestRead(this, command, CONSISTENCY.all, sink, completion, replicas, Infinity).start(this.#exchanges)
+  }
+
   /** Reads here and at once, when this node is a replica and nothing needs merging. False: `read` has to do it, and what the sink got counts for nothing. REQUIRES: `isOneEnough`. */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const { store } = this.#deps
@@ -166,6 +172,11 @@ export class ReadPath {
   /** By the metadata of now. Throws UnavailableError. */
   #readAgain(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { table, target } = command
+    // What had one set of replicas may have several by now.
+    if (target.kind === "range" && ringPieces(command, this.#view.snapshot().ranges(table.keyspace), (node) => this.#view.isAlive(node)).length > 1) {
+      this.#readRange(command, consistency, sink, completion)
+      return
+    }
     const token = target.kind === "partition" ? target.token : target.range.end
     const placement = this.#view.snapshot().placement(table.keyspace, token.high, token.low)
     const replicas = chooseReplicas(this.#view, this.#latency, table.keyspace, placement.read, consistency)
@@ -255,7 +266,9 @@ export class ReadPath {
         },
       }
       tracing.run(trace, () => {
-        if (this.#isEnough(command.table.keyspace, placement, consistency)) this.#readHere(part, consistency, counting, completion)
+        const hasMoved = this.#view.snapshot().placement(command.table.keyspace, range.end.high, range.end.low).since !== placement.since
+        if (hasMoved) this.#readRange(part, consistency, counting, completion)
+        else if (this.#isEnough(command.table.keyspace, placement, consistency)) this.#readHere(part, consistency, counting, completion)
         else this.#readReplicas(part, placement.read, consistency, counting, completion)
       })
       await promise

@@ -7,6 +7,7 @@ import type { Epoch } from "../../data/schema.ts"
 import { ReadFailureError, ReadTimeoutError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { disjointRangeTombstones, strongerDeletion } from "../../data/range-tombstones.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
+import { ringPieces } from "../cluster/ring-pieces.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
@@ -76,6 +77,8 @@ export class ReadReconciler {
   async #exchange(command: ReadCommand, replicas: ReadReplicas, consistency: Consistency, trace: Trace | null): Promise<{ exchange: ReadExchange; epoch: Epoch }> {
     for (;;) {
       const { epoch } = this.#view.snapshot()
+      // Part of the answer may be with the client: only the same replicas can go on with it.
+      if (!this.#areOwners(command, replicas)) throw new ReadTimeoutError(consistency, replicas.required, replicas.required, false)
       const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>((resolve) => {
         const listener: ExchangeListener = { keepsAnswers: true, exchanged: (done, failed) => resolve({ exchange: done, error: failed }) }
         this.#deps.router.tracing.run(trace, () => this.#exchanges.start(command, consistency, replicas, false, listener))
@@ -83,12 +86,17 @@ export class ReadReconciler {
       if (error === null) return { exchange, epoch }
       exchange.release()
       if (exchange.staleEpoch <= epoch) throw error
-      // Part of the answer may be with the client: only the same replicas can go on with it.
       await caughtUpOr(this.#deps, exchange.staleEpoch, error)
-      const token = command.target.kind === "partition" ? command.target.token : command.target.range.end
-      const { read } = this.#view.snapshot().placement(command.table.keyspace, token.high, token.low)
-      if (!replicas.contacts.every((node) => read.includes(node))) throw error
     }
+  }
+
+  #areOwners(command: ReadCommand, { contacts }: ReadReplicas): boolean {
+    const { table: { keyspace }, target } = command
+    const snapshot = this.#view.snapshot()
+    const placements = target.kind === "partition"
+      ? [snapshot.placement(keyspace, target.token.high, target.token.low)]
+      : ringPieces(command, snapshot.ranges(keyspace), (node) => contacts.includes(node)).map(({ placement }) => placement)
+    return placements.every(({ read }) => contacts.every((node) => read.includes(node)))
   }
 
   /**

@@ -69,6 +69,8 @@ export interface CoordinatorDeps {
   readonly reportBug: ReportBug
   /** What reads for other nodes' copies leave to clients; unset: they do not rest. */
   readonly bulk?: { readonly bytesPerSecond: number; operations(): number }
+  /** See TimedStore.writesSettled; unset: no write ever waits. */
+  readonly writesSettled?: () => Promise<void>
   /** See writes/unanswered-writes.ts; unset: its own bound. */
   readonly maxUnansweredBytes?: number
   /** See reads/held-answers.ts; unset: its own bound. */

@@ -5,6 +5,11 @@ export class PartitionQueue {
   /** The end of the queue of each partition that is being worked on. */
   readonly #ends = new Map<string, Promise<void>>()
 
+  /** Resolves when all work that is queued now has ended. */
+  settled(): Promise<unknown> {
+    return Promise.all(this.#ends.values())
+  }
+
   /**
    * Settles as `work` does. With nobody before it `work` begins at once, and costs no promise unless it makes one.
    * REQUIRES: `work` does not queue more work of its own partition.

@@ -18,6 +18,7 @@ import type { Nearest } from "../../data/vector-similarity.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import { LatencyHistogram } from "./latency-histogram.ts"
+import { PendingWork } from "./pending-work.ts"
 import { OPERATION, type OperationHistograms } from "./request-latencies.ts"
 import { CurrentTrace } from "./trace.ts"
 import { type ReadCounts, tracedApply, tracedRead } from "./traced-store.ts"
@@ -46,6 +47,7 @@ export class TimedStore implements LocalStore {
   readonly #byTable = new Map<TableId, TableFigures>()
   readonly #tracing: CurrentTrace
   readonly #tableById: (id: TableId) => TableSchema | null
+  readonly #waitingWrites = new PendingWork()
   #lastId: TableId = -1
   #last = new TableFigures()
 
@@ -92,13 +94,20 @@ export class TimedStore implements LocalStore {
     if (bytes[UPDATES_AT + 1] !== 1 || bytes[UPDATES_AT] !== 0) this.#countOthers(bytes)
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
       const applied = this.#store.apply(bytes, source, derive, patienceMs)
+      if (isPromise(applied)) this.#waitingWrites.add(applied)
       histogram.skip()
       return applied
     }
     const begunMs = this.#clock.monotonicMs()
     const applied = this.#store.apply(bytes, source, derive, patienceMs)
+    if (isPromise(applied)) this.#waitingWrites.add(applied)
     this.#timed(histogram, begunMs, applied)
     return applied
+  }
+
+  /** Resolves when all writes that have begun are applied or refused. */
+  writesSettled(): Promise<void> {
+    return this.#waitingWrites.settled()
   }
 
   read(command: ReadCommand, sink: RowSink): Maybe<void> {

@@ -118,9 +118,9 @@ function endsSoon({ move }: Snapshot): boolean {
 
 /** Null: it is something else that stands in the way. */
 function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
-  if (move === null) return null
-  const moving = [...nodes.values()].filter(({ state }) => state !== "normal")
-  const waiting = moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => !move.done.includes(node))
+  const moving = [...nodes.values()].filter(({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined)
+  if (move === null && moving.length === 0) return null
+  const waiting = moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
   const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${listenAddress}:${listenPort}`).join(", ")
   return new ConfigurationError(`Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`)
 }

@@ -32,7 +32,7 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
   for (const { id, keyspace, name } of views) {
     if (snapshot.replication(keyspace).readers !== null) return `replicas of ${keyspace} are being made`
     const builds = snapshot.viewBuilds.get(id)
-    if ([...snapshot.nodes.keys()].some((node) => builds?.get(node) !== "SUCCESS")) return `${keyspace}.${name} is being built`
+    if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS")) return `${keyspace}.${name} is being built`
   }
   return null
 }

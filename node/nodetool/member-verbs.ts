@@ -7,6 +7,7 @@ import { columns, sizeText } from "./text.ts"
 export interface ListedMember {
   readonly hostId: string
   readonly address: string
+  readonly port: number
   readonly dataCenter: string
   readonly rack: string
   readonly tokens: number
@@ -14,6 +15,14 @@ export interface ListedMember {
   readonly state: string
   readonly owns: number | null
   readonly loadBytes: number | null
+}
+
+interface MoveProgress {
+  readonly members: readonly ListedMember[]
+  /** Host id and tokens of the node that is asked. */
+  readonly self: string
+  readonly tokens: readonly string[]
+  readonly blockers: readonly string[]
 }
 
 const POLL_MS = 500
@@ -30,9 +39,8 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
     .option("-f, --force", "also when fewer nodes stay than a keyspace has replicas", false)
     .action(({ force }: { force: boolean }) =>
       run(async () => {
-        const own = (await ask("status", []))["self"]
         await ask("decommission", force ? [["force", ""]] : [])
-        while ((await membersOf([])).some(({ hostId }) => hostId === own)) await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+        await followOwn(ask, ({ members, self }) => !members.some(({ hostId }) => hostId === self))
       }),
     )
   tool
@@ -46,9 +54,46 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
           return ask.print(`RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`)
         }
         await ask("removenode", [["host", host]])
-        while ((await membersOf([])).some(({ hostId, address }) => hostId === host || address === host)) await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+        await follow(ask, ({ members }) => !members.some(({ hostId, address, port }) => [hostId, address, `${address}:${port}`].includes(host)))
       }),
     )
+  tool
+    .command("move <token>")
+    .description("move a node that has one token to another one")
+    .action((text: string) =>
+      run(async () => {
+        const { token } = await ask("move", [["token", text]])
+        await followOwn(ask, ({ tokens }) => tokens[0] === token)
+      }),
+    )
+  tool
+    .command("join")
+    .description("let a node that was started with --no-join-ring take its part of the ring")
+    .action(() =>
+      run(async () => {
+        await ask("join", [])
+        await followOwn(ask, ({ tokens }) => tokens.length > 0)
+      }),
+    )
+}
+
+/** Waits for a move, and says whom it waits for. The move goes on when nodetool is ended. */
+async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
+  for (let told = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
+    const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
+    if (isDone(progress)) return
+    const blockers = progress.blockers.join(", ")
+    if (blockers !== told && blockers !== "") ask.print(`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`)
+    told = blockers
+  }
+}
+
+function followOwn(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
+  return follow(ask, (progress) => {
+    if (isDone(progress)) return true
+    if (progress.members.find(({ hostId }) => hostId === progress.self)?.state !== "normal") return false
+    throw new Error("The move was given up, since a dead node is being removed or replaced: try again after that")
+  })
 }
 
 export function loadText({ loadBytes }: ListedMember): string {

@@ -10,10 +10,6 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
     .description("forget a dead node without copying anything: the last resort if removenode cannot be used")
     .action((address: string) => run(() => ask("assassinate", [["address", address]])))
   tool
-    .command("move <token>")
-    .description("move the node to another token: refused, since nodes keep theirs")
-    .action((token: string) => run(() => ask("move", [["token", token]])))
-  tool
     .command("drain")
     .description("send clients away and write everything to SSTables, before the node is stopped")
     .action(() => run(() => ask("drain", [])))

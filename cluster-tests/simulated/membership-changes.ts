@@ -1,0 +1,152 @@
+// An operator who changes the members of a simulated cluster, and a nemesis who kills nodes and cuts links meanwhile. The operator
+// repeats each command until its effect shows, as one does whose terminal has lost its node.
+import type { NodeConfig } from "../../node/config.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import type { Random } from "../../runtime/random.ts"
+import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { Environment } from "../../simulation/environment.ts"
+import { JOBS, startOperation } from "./members.ts"
+
+const REPEAT_MS = 1000
+const FAULTS = 8
+
+export class MembershipChanges {
+  cluster!: SimulatedCluster
+  /** What was done, for whoever reads a failure. */
+  readonly done: string[] = []
+  readonly #environment: Environment
+  /** Those that are to run. */
+  readonly #machines: Set<number>
+  readonly #emptied = new Set<number>()
+  #newest: number
+  #copies: number
+
+  private constructor(environment: Environment) {
+    this.#environment = environment
+    this.#machines = new Set(environment.nodes)
+    this.#newest = environment.nodes.length
+    this.#copies = environment.knobs.copies
+  }
+
+  static async start(environment: Environment): Promise<MembershipChanges> {
+    const changes = new MembershipChanges(environment)
+    const configure = (machine: number): Partial<NodeConfig> => ({
+      tokensPerNode: environment.seed % 2 === 0 ? 1 : 3, seeds: [...changes.#machines].map(addressOf),
+      ...(changes.#emptied.has(machine) ? { replace: addressOf(machine), begin: false } : {}),
+    })
+    changes.cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
+    return changes
+  }
+
+  get isWhole(): boolean {
+    return [...this.#machines].every((machine) => this.cluster.isRunning(machine))
+  }
+
+  /** One change, to its end. */
+  async change(random: Random): Promise<void> {
+    const { cluster } = this
+    const { nodes, voters } = cluster.state
+    const { hostId, dataCenter, listenAddress, tokens } = pick(random, nodes)
+    const machine = Number(listenAddress.split(".").at(-1))
+    const member = () => cluster.state.nodes.find((node) => node.hostId === hostId)
+    const isSpare = nodes.filter((node) => node.dataCenter === dataCenter).length > this.#copies
+    // Its writes and its votes must be on other disks as well.
+    const mayBeLost = this.#copies > 1 && nodes.length >= 3 && voters.length >= 3
+    const kind = pick(random, [
+      "join", "alter", ...(tokens.length === 1 ? ["move"] : []), ...(isSpare ? ["decommission"] : []),
+      ...(mayBeLost ? ["replace", "replace"] : []), ...(mayBeLost && isSpare ? ["removenode"] : []),
+    ])
+    this.done.push(`${kind} (machine ${machine})`)
+    if (kind === "join") {
+      this.#start(++this.#newest)
+      await this.#until(() => cluster.state.nodes.length > nodes.length)
+    } else if (kind === "alter") await this.#alter(random)
+    else if (kind === "move") {
+      const token = String(BigInt(random.uint32() | 0) * 2n ** 32n + 1n)
+      await this.#until(() => member()?.tokens[0] === token, () => this.#command(machine, "move", { token }))
+    } else if (kind === "decommission") {
+      await this.#until(() => member() === undefined, () => this.#command(machine, "decommission", {}))
+      await this.#until(() => cluster.state.move === null)
+      this.#end(machine)
+    } else {
+      this.#end(machine)
+      cluster.simulation.disk(machine).removeTree(`node${machine}`)
+      this.#emptied.add(machine)
+      if (kind === "replace") this.#start(machine)
+      const remove = (): Promise<unknown> => this.#command(pick(random, [...this.#machines]), "removenode", { host: hostId })
+      await this.#until(() => member() === undefined, kind === "removenode" ? remove : undefined)
+    }
+    await this.#until(() => cluster.state.move === null)
+  }
+
+  /** No loss of power: with a log that is synced now and then it may take acknowledged writes. */
+  async trouble(random: Random, goesOn: () => boolean): Promise<void> {
+    const { cluster } = this
+    const { simulation } = cluster
+    for (let left = FAULTS; left > 0 && goesOn(); left--) {
+      await simulation.clock.sleep(random.float() * 1500)
+      const machine = pick(random, [...this.#machines])
+      if (random.below(2) === 0) cluster.partition([machine], [...this.#machines].filter((other) => other !== machine))
+      else if (simulation.isRunning(machine)) cluster.kill(machine)
+      await simulation.clock.sleep(random.float() * 2500)
+      cluster.heal()
+      if (this.#machines.has(machine) && !simulation.isRunning(machine)) this.#start(machine)
+    }
+  }
+
+  async #alter(random: Random): Promise<void> {
+    const { cluster } = this
+    const sizes = [...Map.groupBy(cluster.state.nodes, ({ dataCenter }) => dataCenter).values()].map(({ length }) => length)
+    this.#copies = 1 + random.below(Math.min(3, ...sizes))
+    const text = this.#environment.replicationText.replaceAll(/'\d+'/g, `'${this.#copies}'`)
+    let isAnswered = false
+    await this.#until(() => isAnswered, async () => {
+      const machine = pick(random, [...this.#machines])
+      if (!cluster.isRunning(machine)) return
+      await cluster.client(machine).query(`ALTER KEYSPACE ks WITH replication = ${text}`)
+      isAnswered = true
+    })
+  }
+
+  async #command(machine: number, verb: string, parameters: Record<string, string>): Promise<void> {
+    if (this.cluster.isRunning(machine)) await startOperation(this.cluster, machine, verb, parameters)
+  }
+
+  async #until(isDone: () => boolean, attempt?: () => Promise<unknown>): Promise<void> {
+    const { clock } = this.cluster.simulation
+    for (let nextMs = 0; !isDone(); await clock.sleep(50)) {
+      if (clock.monotonicMs() < nextMs) continue
+      nextMs = clock.monotonicMs() + REPEAT_MS
+      attempt?.().catch(ignoreRefusal)
+    }
+  }
+
+  /** A node that is refused ends, and is started again as a supervisor would. */
+  #start(machine: number): void {
+    const { simulation } = this.cluster
+    this.#machines.add(machine)
+    this.cluster.startNode(machine).catch(async (error: unknown) => {
+      ignoreRefusal(error)
+      this.cluster.kill(machine)
+      await simulation.clock.sleep(REPEAT_MS)
+      if (this.#machines.has(machine) && !simulation.isRunning(machine)) this.#start(machine)
+    })
+  }
+
+  #end(machine: number): void {
+    this.#machines.delete(machine)
+    if (this.cluster.simulation.isRunning(machine)) this.cluster.kill(machine)
+  }
+}
+
+function ignoreRefusal(error: unknown): void {
+  if (kindOfError(error) !== "expected") throw error
+}
+
+function addressOf(machine: number): string {
+  return `10.0.0.${machine}`
+}
+
+export function pick<T>(random: Random, of: readonly T[]): T {
+  return of[random.below(of.length)] as T
+}

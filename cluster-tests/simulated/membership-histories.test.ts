@@ -1,0 +1,146 @@
+// Clients of all nodes while members join, move, leave, lose their disks and are replaced or removed, and the replication factor
+// changes; under kills, partitions, stalls and clock skew (membership-changes.ts).
+//
+// 1. Registers and sets that are changed by conditional updates are linearizable, at whatever level they are committed.
+// 2. A scan at QUORUM finds every write that was acknowledged at QUORUM before it began, deletions among them.
+// 3. Every change ends. Then the view has the rows of its table.
+import { expect } from "vitest"
+import { CONSISTENCY, CasWriteUnknownError, type Consistency, RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import type { Random } from "../../runtime/random.ts"
+import { type Operation, whyNotLinearizable } from "../../simulation/checkers/linearizability.ts"
+import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { rowsOf, run } from "./members.ts"
+import { MembershipChanges, pick } from "./membership-changes.ts"
+import { forSeeds } from "./seeds.ts"
+
+const KEYS = [0, 1, 2, 3, 4, 5]
+const ROWS = 30
+const PATIENCE_MS = 8000
+/** Of one client, so that histories stay short enough to be searched. */
+const MOST_TURNS = 80
+
+/** A register, and the set of all values that it has had, ascending. */
+interface State {
+  readonly v: number | null
+  readonly all: readonly number[]
+}
+
+class Clients {
+  readonly histories = KEYS.map((): Operation<State>[] => [])
+  readonly #cluster: SimulatedCluster
+  readonly #random: Random
+  readonly #known = new Map<number, number | null>()
+  /** By row: the last value that was acknowledged, and all that were tried since. Null: deleted. */
+  readonly #allowed = Array.from({ length: ROWS }, (): (number | null)[] => [null])
+  #value = 0
+
+  constructor(cluster: SimulatedCluster, random: Random) {
+    this.#cluster = cluster
+    this.#random = random
+  }
+
+  async conditional(): Promise<unknown> {
+    const key = pick(this.#random, KEYS)
+    if (this.#random.below(4) === 0) return this.readSerially(key)
+    const [expected, value, calledMs] = [this.#known.get(key) ?? null, ++this.#value, this.#nowMs]
+    const text = `UPDATE ks.registers SET v = ${value}, had = had + {${value}} WHERE k = ${key} IF v = ${expected}`
+    const answer = await this.#ask(text, pick(this.#random, [CONSISTENCY.any, CONSISTENCY.one, CONSISTENCY.quorum]))
+    const isUnknown = answer === null || answer instanceof CasWriteUnknownError
+    const isCommit = (answer instanceof WriteTimeoutError || answer instanceof WriteFailureError) && answer.writeType === "SIMPLE"
+    if (answer instanceof RequestError && !isUnknown && !isCommit) return
+    const row = answer === null || answer instanceof RequestError ? undefined : answer.rows[0]
+    const isRefused = row?.[0]?.[0] === 0
+    this.#known.set(key, isRefused ? (row?.[1]?.readInt32BE(0) ?? null) : value)
+    const apply = (state: State): State | null => {
+      if (isRefused) return state.v === expected ? null : state
+      return state.v === expected ? { v: value, all: [...state.all, value].sort((a, b) => a - b) } : null
+    }
+    return this.histories[key]?.push({ calledMs, answeredMs: isUnknown ? Infinity : this.#nowMs, text: `${text}: ${!isRefused}`, apply })
+  }
+
+  async readSerially(key: number): Promise<boolean> {
+    const calledMs = this.#nowMs
+    const answer = await this.#ask(`SELECT JSON v, had FROM ks.registers WHERE k = ${key}`, CONSISTENCY.serial)
+    if (answer === null || answer instanceof RequestError) return false
+    const text = answer.rows[0]?.[0]?.toString() ?? "{}"
+    const { v = null, had = [] } = JSON.parse(text) as { v?: number; had?: number[] }
+    const apply = (state: State): State | null => (state.v === v && state.all.join() === had.join() ? state : null)
+    this.histories[key]?.push({ calledMs, answeredMs: this.#nowMs, text, apply })
+    return true
+  }
+
+  /** REQUIRES: one at a time. */
+  async plain(): Promise<void> {
+    const [k, stamp, kind] = [this.#random.below(ROWS), ++this.#value, this.#random.below(6)]
+    if (kind === 0) return void (await this.scan())
+    const value = kind === 1 ? null : stamp
+    const change = value === null ? `DELETE FROM ks.t USING TIMESTAMP ${stamp}` : `UPDATE ks.t USING TIMESTAMP ${stamp} SET v = ${value}`
+    const answer = await this.#ask(`${change} WHERE k = ${k}`, CONSISTENCY.quorum)
+    if (answer === null || answer instanceof RequestError) this.#allowed[k]?.push(value)
+    else this.#allowed[k] = [value]
+  }
+
+  async scan(): Promise<boolean> {
+    const answer = await this.#ask("SELECT k, v FROM ks.t", CONSISTENCY.quorum)
+    if (answer === null || answer instanceof RequestError) return false
+    const found = new Map(answer.rows.map(([k, v]) => [k?.readInt32BE(0), v?.readInt32BE(0)]))
+    for (const [k, allowed] of this.#allowed.entries()) expect(allowed, `law 2: row ${k}`).toContain(found.get(k) ?? null)
+    return true
+  }
+
+  get #nowMs(): number {
+    return this.#cluster.simulation.clock.monotonicMs()
+  }
+
+  /** Null: no answer. */
+  async #ask(text: string, consistency: Consistency): Promise<ClientResult | RequestError | null> {
+    const serving = this.#cluster.running.filter(({ parts }) => parts.isReady)
+    if (serving.length === 0) return new RequestError(0, "no node serves clients")
+    const answer = this.#cluster.client(pick(this.#random, serving).node).query(text, { consistency }).catch((error: unknown) => {
+      if (error instanceof RequestError) return error
+      throw error
+    })
+    return Promise.race([answer, this.#cluster.simulation.clock.sleep(PATIENCE_MS).then(() => null)])
+  }
+}
+
+forSeeds("nothing is lost while members change", "cluster-tests/simulated/membership-histories.test.ts", 2, async (_seed, environment) => {
+  const changes = await MembershipChanges.start(environment)
+  const { cluster } = changes
+  const { clock, random } = cluster.simulation
+  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`)
+  await run(cluster, 1, "CREATE TABLE ks.registers (k int PRIMARY KEY, v int, had set<int>)")
+  await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  environment.begin(cluster)
+  const clients = new Clients(cluster, random.child("clients"))
+  let isChanging = true
+  const repeat = async (turn: () => Promise<unknown>): Promise<void> => {
+    for (let left = MOST_TURNS; left > 0 && isChanging; left--) await turn().then(() => clock.sleep(random.float() * 300))
+  }
+  const operator = async (): Promise<void> => {
+    for (const name of ["first", "second"]) await clock.sleep(2000).then(() => changes.change(random.child(name)))
+    isChanging = false
+  }
+  try {
+    const turns = [() => clients.plain(), () => clients.conditional(), () => clients.conditional()]
+    await cluster.wait(Promise.all([operator(), changes.trouble(random.child("nemesis"), () => isChanging), ...turns.map(repeat)]))
+    environment.calm(cluster)
+    const isQuiet = (): boolean => cluster.running.every(({ views }) => views.pending + views.dirty.views.length === 0)
+    for (let left = 600; left > 0 && !(changes.isWhole && cluster.isWhole && isQuiet()); left--) await cluster.sleep(1000)
+    expect([changes.isWhole, cluster.isWhole, isQuiet()], "law 3").toEqual([true, true, true])
+    for (const key of KEYS) expect(await cluster.wait(clients.readSerially(key))).toBe(true)
+    for (const history of clients.histories) expect(whyNotLinearizable(history, { v: null, all: [] }), "law 1").toBeNull()
+    expect(await cluster.wait(clients.scan())).toBe(true)
+    // Hints that are still under way change both.
+    await cluster.sleep(3000)
+    const { node } = pick(random, cluster.running)
+    expect(await rowsOf(cluster, node, "by_v", CONSISTENCY.one), "law 3").toEqual(await rowsOf(cluster, node, "t", CONSISTENCY.all))
+  } catch (error) {
+    const { move, voters, nodes } = cluster.state
+    const members = nodes.map(({ node, state }) => `${node} ${state}`)
+    if (error instanceof Error) error.message += `\nafter ${changes.done.join(", ")}: ${JSON.stringify({ move, voters, members })}`
+    throw error
+  }
+})

@@ -1,0 +1,41 @@
+// Brings what acceptors know of a range to its new owner. Without it an update that is decided, and not yet committed at a quorum,
+// would be forgotten together with the old owners.
+//
+// From the beginning of a move every round needs a majority of the old and of the new owners (paxos/voters.ts), and a source
+// answers only when it has ended all steps of earlier rounds. So what the old owners alone decided is found here.
+//
+// REQUIRES: it is done before the rows are copied. Whatever was committed before the proposals that it finds is among those then.
+import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import type { Schema } from "../../data/schema.ts"
+import type { TokenRange } from "../../data/topology.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import { LatestProposals, paxosTable } from "../paxos/paxos-table.ts"
+import type { CopierDeps } from "./table-copy.ts"
+
+const ROWS_PER_PAGE = 200
+
+/** Rejects with the RequestError of a source, or with what the disk says. The caller makes it durable. */
+export async function copyProposals(deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, source: NodeId): Promise<void> {
+  let after: ReadCommand["after"] = null
+  for (let limit = ROWS_PER_PAGE; ; ) {
+    const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
+    const page: LatestProposals = new LatestProposals(schema, keyspace, nowSeconds)
+    const command: ReadCommand = {
+      table: paxosTable(schema), nowSeconds, target: { kind: "range", range }, slices: null, reversed: false,
+      limit, perPartitionLimit: NO_LIMIT, after, isBulk: true,
+    }
+    try {
+      await deps.readFrom(command, [source], page)
+    } catch (error) {
+      if (limit === 1) throw error
+      // A proposal may be as large as a mutation, and the page too large for a message.
+      limit = Math.ceil(limit / 16)
+      continue
+    }
+    const time = deps.beginCopy()
+    for (const mutation of page.mutations) await time.apply(mutation)
+    if (page.live < limit) return
+    after = page.last
+    limit = Math.min(ROWS_PER_PAGE, 2 * limit)
+  }
+}
