@@ -14,7 +14,7 @@ import { ConditionalPlan } from "./writes/cas-plan.ts"
 import { compileDescribe } from "./describe/describe.ts"
 import { findTable } from "./statements/find-table.ts"
 import { compileSchemaStatement } from "./schema/schema-statement.ts"
-import { compileSelect } from "./select/select.ts"
+import { compileWithRewrites } from "./views/query-rewrite.ts"
 import { SelectPlan } from "./select/select-plan.ts"
 import type { CompileContext } from "./statements/term.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
@@ -48,7 +48,7 @@ export function compileStatement(text: string, schema: Schema, keyspace: string 
 function compilePlan(statement: Statement, context: CompileContext): Plan {
   switch (statement.kind) {
     case "select":
-      return compileSelect(statement, context)
+      return compileWithRewrites(statement, context)
     case "insert":
     case "insertJson":
     case "update":

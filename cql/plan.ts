@@ -111,12 +111,28 @@ export interface CasRequest {
 export interface ReadPlan {
   readonly kind: "read"
   readonly table: TableSchema
+  /** Set when views may answer in the table's place. REQUIRES then: the plan itself is run only if there is no refusal. */
+  readonly rewriting?: Rewriting | undefined
   /** The short way, for statements that have one. */
   readonly direct: DirectSelect | null
   /** What a refusal is sent with as well; an answer has them in its result. */
   readonly warnings: readonly string[]
   /** Throws InvalidRequestError. Keeps no reference to the options or values. */
   bind(options: QueryOptions, nowSeconds: number): Select
+}
+
+export interface Rewriting {
+  /** The best first. */
+  readonly rewrites: readonly ViewRewrite[]
+  /** Why the table itself cannot answer; null: it can. */
+  readonly refusal: string | null
+}
+
+export interface ViewRewrite {
+  /** Reads the view; takes the same values and gives the same columns. */
+  readonly plan: ReadPlan
+  /** Whether the view has the rows that these values ask for. Throws InvalidRequestError. */
+  readonly covers: (values: BoundValues) => boolean
 }
 
 /** A SELECT that may be answered without a Select: what the store finds goes into the answer row by row. One request at a time. */

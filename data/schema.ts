@@ -88,6 +88,8 @@ export interface TableOptions {
 
 /** When a view is brought up to date. */
 export interface ViewMaintenance {
+  /** query_rewrite: it may answer queries on its base table. Absent: no. */
+  readonly rewritesQueries?: true
   readonly refresh: "immediate" | "on_demand" | { readonly everySeconds: number }
   readonly isSynchronous: boolean
   /** Not filled, and not updated, until its first REFRESH. */

@@ -55,9 +55,8 @@ export function tableText(name: string, { columns, keyText, orderText }: Pick<Mo
 }
 
 /** Of a table or a view. */
-export function randomView(random: Random, name: string, from: Modelled, computes = true): Modelled {
-  const some = (count: number): Expression[] =>
-    Array.from({ length: count }, () => (computes ? expression(random, from.columns) : column(pick(random, from.columns))))
+export function randomView(random: Random, name: string, from: Modelled): Modelled {
+  const some = (count: number): Expression[] => Array.from({ length: count }, () => expression(random, from.columns))
   const rowKey = from.rowKey.map(column)
   const key = shuffled(random, [...some(random.below(3)), ...rowKey])
   // Of two key columns with the same values, the first is the one that holds the row's key.

@@ -45,6 +45,7 @@ import { ReadRun, WriteRun } from "./statement-runs.ts"
 import { type TraceSession, Tracing } from "./tracing.ts"
 import { SUSPECT_BYTES, checkDerivedKeys } from "../views/key-limits.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
+import { chooseRewrite } from "./rewrite-choice.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -288,9 +289,12 @@ export class StatementExecutor implements Executor {
       case "write":
         this.#write(plan, options, reply, session)
         return
-      case "read":
-        this.#read(this.#shown(prepared, plan, reply.client), options, reply, resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId, session)
+      case "read": {
+        const shown = this.#shown(prepared, plan, reply.client)
+        const ofView = shown.rewriting === undefined ? null : chooseRewrite(shown.rewriting, options, this.#deps.metadata.current(), session)
+        this.#read(ofView ?? shown, options, reply, resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId, session)
         return
+      }
       case "cas":
         this.#later(this.#conditional(plan.bind(options.values, this.#nowSeconds(options)), options, reply), reply, session)
         return

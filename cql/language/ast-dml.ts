@@ -28,6 +28,8 @@ export interface SelectStatement {
   readonly groupBy: readonly Selectable[]
   /** Absent: no HAVING. */
   readonly having?: readonly GroupCondition[]
+  /** Set by query rewrite, not by the parser: WHERE names one group of a view, which has a row also when it is empty. */
+  readonly isTotal?: boolean
   readonly orderBy: readonly Ordering[]
   readonly perPartitionLimit: Term | null
   readonly limit: Term | null

@@ -1,5 +1,6 @@
-// The options of a view that say when it is brought up to date: synchronous_updates, refresh, max_staleness and build.
-import type { TableDescriptor, ViewMaintenance } from "../../data/schema.ts"
+// The options of a view that say when it is brought up to date: synchronous_updates, refresh, max_staleness and build; and whether
+// queries may rely on that: query_rewrite.
+import type { TableDescriptor, ViewDescriptor, ViewMaintenance } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { ConfigurationError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -7,7 +8,7 @@ import type { Property } from "../language/ast-schema.ts"
 import { durationMs } from "../statements/duration-text.ts"
 import { Properties } from "./properties.ts"
 
-const NAMES: ReadonlySet<string> = new Set(["synchronous_updates", "refresh", "max_staleness", "build"])
+const NAMES: ReadonlySet<string> = new Set(["synchronous_updates", "refresh", "max_staleness", "build", "query_rewrite"])
 const UNITS = [["d", 86_400], ["h", 3600], ["m", 60]] as const
 
 /** The statement without these options. With Cassandra's rules they stay in it, to be refused as unknown. */
@@ -25,7 +26,10 @@ export function withMaintenance(table: TableDescriptor, properties: readonly Pro
   const refresh = refreshOption(own.find(({ name }) => name === "refresh")) ?? before.refresh
   const staleness = given.text("max_staleness")
   const keptStaleness = refresh === "immediate" ? 0 : before.maxStalenessSeconds
+  const rewritesQueries = given.boolean("query_rewrite") ?? before.rewritesQueries
+  if (rewritesQueries === true) checkRewritable(table.view)
   const maintenance: ViewMaintenance = {
+    ...(rewritesQueries === true ? { rewritesQueries } : {}),
     refresh,
     isSynchronous: given.boolean("synchronous_updates") ?? before.isSynchronous,
     isDeferred: buildOption(given.text("build")) ?? before.isDeferred,
@@ -42,11 +46,19 @@ export function withMaintenance(table: TableDescriptor, properties: readonly Pro
   return { ...table, view: { ...table.view, maintenance } }
 }
 
+/** No query on the base table could be known to ask for just the rows of such a view. */
+function checkRewritable({ join, groups, computed = [] }: ViewDescriptor): void {
+  // The key of a view of the whole table is a constant.
+  if (join === undefined && groups?.having === undefined && computed.length <= (groups?.isWhole === true ? 1 : 0)) return
+  throw new ConfigurationError("query_rewrite is not supported with JOIN, HAVING, or computed keys or conditions: name the view in the query")
+}
+
 /** The options that differ from their defaults, as DESCRIBE prints them. */
-export function maintenanceTexts({ refresh, isSynchronous, isDeferred, maxStalenessSeconds }: ViewMaintenance): string[] {
+export function maintenanceTexts({ refresh, isSynchronous, isDeferred, maxStalenessSeconds, rewritesQueries }: ViewMaintenance): string[] {
   const texts: string[] = []
   if (isDeferred) texts.push("build = 'deferred'")
   if (maxStalenessSeconds > 0) texts.push(`max_staleness = '${secondsText(maxStalenessSeconds)}'`)
+  if (rewritesQueries === true) texts.push("query_rewrite = true")
   if (refresh === "on_demand") texts.push("refresh = 'on_demand'")
   else if (refresh !== "immediate") texts.push(`refresh = {'every': '${secondsText(refresh.everySeconds)}'}`)
   if (isSynchronous) texts.push("synchronous_updates = true")

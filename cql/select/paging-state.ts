@@ -53,6 +53,11 @@ export function decodePagingState(table: TableId, bytes: Uint8Array): PagingStat
   }
 }
 
+/** Whose it claims to be; null: it is too short. */
+export function tableOfPagingState(bytes: Uint8Array): TableId | null {
+  return bytes.length < CHECKED_FROM + 4 ? null : Buffer.from(bytes).readUInt32BE(CHECKED_FROM)
+}
+
 function read(table: TableId, reader: ByteReader): PagingState {
   if (reader.uint8("version") !== VERSION) reader.fail(`version ${VERSION}`)
   const crc = reader.uint32("CRC")

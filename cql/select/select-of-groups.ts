@@ -53,7 +53,7 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   const operands: Selectable[] = []
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
   // As its query, a view of the whole table has a row when the table has none. An aggregate makes it one row whatever is selected.
-  const isTotal = isWhole && asked.perPartitionLimit === null
+  const isTotal = asked.isTotal ?? (isWhole && asked.perPartitionLimit === null)
   if (isTotal) operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
   const own = asked.selectors ?? shown.columns.map((column) => ({ selectable: nodeOf(column), alias: null, text: column.name }))
   return {

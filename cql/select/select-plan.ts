@@ -1,7 +1,7 @@
 // A compiled SELECT: what does not change between requests. `bind` takes a run from the pool and gives it the values.
 import type { TableSchema } from "../../data/schema.ts"
 import type { ResultMetadata } from "../metadata.ts"
-import type { DirectSelect, ReadPlan, Select } from "../plan.ts"
+import type { DirectSelect, ReadPlan, Rewriting, Select } from "../plan.ts"
 import type { QueryOptions } from "../request.ts"
 import type { BindVariables } from "../statements/bind-variables.ts"
 import { orderValues } from "../statements/bind-variables.ts"
@@ -19,12 +19,14 @@ export class SelectPlan implements ReadPlan {
   readonly definition: SelectDefinition
   /** Of the rows; what a PREPARE is answered with. */
   readonly resultMetadata: ResultMetadata
+  readonly rewriting: Rewriting | undefined
   readonly direct: DirectSelect | null
   readonly warnings: readonly string[]
   readonly #variables: BindVariables
   readonly #pool: SelectRun[] = []
 
-  constructor(definition: SelectDefinition, variables: BindVariables) {
+  constructor(definition: SelectDefinition, variables: BindVariables, rewriting?: Rewriting) {
+    this.rewriting = rewriting
     this.table = definition.table
     this.definition = definition
     this.resultMetadata = definition.metadata

@@ -1,0 +1,92 @@
+// Query rewrite: a SELECT on a table that would filter or aggregate is answered from a view with query_rewrite = true.
+//
+// 1. When it is compiled, it gets a plan for each view that could answer it. Variables and result columns stay the table's.
+// 2. Each request takes the first of them that its values, its consistency level and the view's state allow.
+// 3. Else it runs on the table, or is refused as it would be without views.
+import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
+import { baseColumnOf } from "../../data/view-shape.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { SelectStatement } from "../language/ast-dml.ts"
+import type { ViewRewrite } from "../plan.ts"
+import { SelectPlan } from "../select/select-plan.ts"
+import { compileSelect } from "../select/select.ts"
+import { compileSelection } from "../select/selection.ts"
+import { BindVariables, orderValues } from "../statements/bind-variables.ts"
+import { findTable } from "../statements/find-table.ts"
+import type { CompileContext } from "../statements/term.ts"
+import { columnNode, selectorOf } from "./expression-tree.ts"
+import { compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
+import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
+
+/** As `compileSelect`, with the views that may answer in the table's place. */
+export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
+  const table = findTable(statement.table, context)
+  const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
+  if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
+  const own = attempt(statement, context)
+  // What only a view can do is left out, to learn the variables and result columns.
+  const described = own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
+  if (!(described instanceof SelectPlan)) throw own
+  const query = spelledOut(statement, table, context)
+  const needsHelp = !(attempt({ ...statement, allowFiltering: false }, aside(context)) instanceof SelectPlan)
+  const hasGroups = ({ view }: TableSchema): boolean => view?.groups !== undefined
+  // An aggregate of a user may depend on the order of rows.
+  const dependsOnOrder = described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
+  const useful = [...views.filter((view) => hasGroups(view) && isAggregating(query)), ...views.filter((view) => !hasGroups(view) && needsHelp)]
+  const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, query, described, context) ?? [])
+  const refusal = own instanceof SelectPlan ? null : own.message
+  if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, refusal })
+  if (refusal !== null) throw own
+  return described
+}
+
+/** Not what speaks of the table's partitions or of the order of its rows; nor what an index compares, perhaps in its own way. */
+function isRewritable({ distinct, perPartitionLimit, limit, orderBy, having, where }: SelectStatement, table: TableSchema): boolean {
+  if (distinct || perPartitionLimit !== null || having !== undefined || table.descriptor.compact === true) return false
+  if ((limit !== null && orderBy.length === 0) || orderBy.some(({ ann }) => ann !== null)) return false
+  return where.every((relation) => "column" in relation && !table.indexes.some(({ column }) => column.name === relation.column))
+}
+
+/** Aliases keep the keys of SELECT JSON what they are on the table. */
+function spelledOut(statement: SelectStatement, table: TableSchema, context: CompileContext): Query {
+  const { columns } = compileSelection(table, { ...statement, json: false }, { ...aside(context), table })
+  const selectors = columns.map(({ name }, index) => ({ ...(statement.selectors?.[index] ?? selectorOf(columnNode(name), name)), alias: name }))
+  return { ...statement, selectors, where: statement.where as Query["where"] }
+}
+
+function rewriteTo(view: TableSchema, query: Query, described: SelectPlan, context: CompileContext): ViewRewrite | null {
+  const base = described.table
+  const descriptor = view.view as ViewDescriptor
+  const found = queryOnView(query, base, view)
+  if (found === null) return null
+  const { statement, unseen } = found
+  const ofView = filterComparisons(base, descriptor.filters)
+  // Conditions on what the view's own WHERE compares need no ALLOW FILTERING: the query has to repeat them.
+  const repeated = view.regulars.filter(({ id }) => ofView.some(({ column }) => column.id === baseColumnOf(descriptor, id)))
+  const others = statement.where.filter(({ column }) => !repeated.some(({ name }) => name === column))
+  const plan = attempt({ ...statement, allowFiltering: true }, aside(context))
+  if (!(plan instanceof SelectPlan) || !(attempt({ ...statement, where: others }, aside(context)) instanceof SelectPlan)) return null
+  const comparisonsOf = compileComparisons(base, query.where, aside(context))
+  return {
+    plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
+    covers: (values) => {
+      const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
+      return ofQuery !== null && impliesAll(ofQuery, ofView) && impliesAll(ofView, ofQuery.filter(({ column }) => unseen.has(column.name)))
+    },
+  }
+}
+
+function attempt(statement: SelectStatement, context: CompileContext): SelectPlan | InvalidRequestError {
+  try {
+    return compileSelect(statement, context)
+  } catch (error) {
+    if (error instanceof InvalidRequestError) return error
+    throw error
+  }
+}
+
+/** For compiling something whose names the client is not told. */
+function aside(context: CompileContext): CompileContext {
+  return { ...context, variables: new BindVariables() }
+}
