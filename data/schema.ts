@@ -146,8 +146,11 @@ export interface ViewJoin {
   readonly rightTable: TableId
   /** Has its rows by the joined columns: that table itself, or a hidden view of it. */
   readonly right: TableId
-  /** Both tables and ON, as CQL text. */
-  readonly clause: string
+  /** What the two tables are called in the view's texts. */
+  readonly aliases: Readonly<Record<JoinSide, string>>
+  /** Behind FROM and behind ON, as CQL text. */
+  readonly from: string
+  readonly on: string
   /** What readers see, as a table has it. Ids are indexes. */
   readonly columns: readonly ColumnDescriptor[]
   /** For each of these that is not computed, in their order: the column of a side that holds it. */

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Output, cqlsh, installPython } from "./python.ts"
 import { PEER, playSession } from "./session.ts"
+import { ROW_OF_VIEW, everyView } from "./every-view.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const LAUNCHER = join(ROOT, "node/launch.mjs")
@@ -54,6 +55,17 @@ ours("connects without a warning and says what it is connected to", async () => 
     stdout: `Connected to Test Cluster at ${address}:${port}\n[cqlsh 6.2.2 | Cassandra 5.0.6 | CQL spec 3.4.7 | Native protocol v5]\n`,
     stderr: "",
   })
+})
+
+ours("describes and reads views of every kind", async () => {
+  const client = await cluster!.client(1)
+  await client.execute("CREATE KEYSPACE kinds WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  for (const statement of everyView("kinds")) await client.execute(statement)
+  const reads = Object.keys(ROW_OF_VIEW).map((name) => `SELECT * FROM kinds.${name};\n`)
+  for (const read of reads) await expect.poll(async () => (await client.execute(read)).rowLength, { timeout: 30_000 }).toBe(1)
+  const { stdout } = await shell(`DESCRIBE kinds;\nCONSISTENCY ALL\n${reads.join("")}DROP KEYSPACE kinds;\n`)
+  expect(stdout).toContain("FROM kinds.customers AS c JOIN kinds.orders AS o ON c.id = o.customer")
+  for (const row of Object.values(ROW_OF_VIEW)) expect(stdout.replaceAll(" ", "")).toContain(`\n${Object.values(row).join("|")}\n`)
 })
 
 ours("DESCRIBE CLUSTER says who owns what", async () => {

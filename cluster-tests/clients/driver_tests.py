@@ -294,6 +294,17 @@ def test_views_through_the_driver():
     until(lambda: sorted(tuple(row) for row in session.execute(view)) == expected, "the base's rows: %s" % sorted(tuple(row) for row in session.execute(view)))
 
 
+def test_views_of_every_kind():
+    with open(__file__.replace("driver_tests.py", "testdata/every-view.cql")) as statements:
+        for statement in statements: session.execute(statement)
+    cluster.refresh_schema_metadata()
+    tables = cluster.metadata.keyspaces["py"].tables
+    assert sorted(tables["orders"].views) == ["computed", "grouped", "nested", "whole"] and list(tables["customers"].views) == ["joined"]
+    for name, view in {**tables["orders"].views, **tables["customers"].views}.items():
+        until(lambda: session.execute("SELECT * FROM " + name).one() is not None, "a row in " + name)
+        assert list(view.columns) == session.execute("SELECT * FROM " + name).column_names, name
+
+
 def test_schema_events():
     other = connect()
     elsewhere = other.connect("py")

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Command, buildGo, buildJava, buildRust, missing } from "./program-builds.ts"
 import { play } from "./program-run.ts"
+import { ROW_OF_VIEW, everyView } from "./every-view.ts"
 
 const SCHEMA = [
   "DROP KEYSPACE IF EXISTS shop",
@@ -10,6 +11,7 @@ const SCHEMA = [
   "CREATE TYPE shop.address (street text, zips frozen<list<int>>)",
   "CREATE TABLE shop.people (id int PRIMARY KEY, name text, town text)",
   "CREATE MATERIALIZED VIEW shop.people_by_town AS SELECT * FROM shop.people WHERE town IS NOT NULL AND id IS NOT NULL PRIMARY KEY (town, id)",
+  ...everyView("shop"),
   "CREATE INDEX people_by_name ON shop.people (name)",
   `CREATE TABLE shop.kinds (id int PRIMARY KEY, a ascii, bi bigint, bl blob, bo boolean, da date, de decimal, d double, du duration, f float, ine inet,
     i int, si smallint, te text, ti time, ts timestamp, tu timeuuid, ty tinyint, u uuid, vi varint, l list<text>, s set<int>, m map<text, double>,
@@ -33,6 +35,7 @@ const LINES = [
   "nodes up: 3",
   "people: id, name, town",
   "people_by_town: a view of people",
+  ...Object.entries(ROW_OF_VIEW).map(([name, row]) => `view ${name}: ${Object.keys(row).join(", ")}`),
   "address: street, zips",
   "people_by_name: an index of name",
   "values of row 1: 25 alike, 0 null",
@@ -72,7 +75,7 @@ function driver(name: string, tools: readonly string[], build: () => Promise<Com
   })
 }
 
-driver("gocql 1", ["go"], () => buildGo("github.com/gocql/gocql@v1.7.0", "version1"), ["people_by_name", "vector", "lz4"])
-driver("gocql 2", ["go"], () => buildGo("github.com/apache/cassandra-gocql-driver/v2@v2.1.2", "version2"), ["people_by_name"])
+driver("gocql 1", ["go"], () => buildGo("github.com/gocql/gocql@v1.7.0", "version1"), ["people_by_name", "view ", "vector", "lz4"])
+driver("gocql 2", ["go"], () => buildGo("github.com/apache/cassandra-gocql-driver/v2@v2.1.2", "version2"), ["people_by_name", "view "])
 driver("Java driver", ["java", "mvn"], async () => [...(await buildJava()), "Driver"])
-driver("Rust driver", ["cargo"], buildRust, ["people_by_name"])
+driver("Rust driver", ["cargo"], buildRust, ["people_by_name", "view "])

@@ -2,6 +2,7 @@
 import { Client, type metadata, errors, policies, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
+import { ROW_OF_VIEW, everyView } from "./every-view.ts"
 
 const { consistencies, responseErrorCodes } = types
 const prepare = { prepare: true }
@@ -24,6 +25,10 @@ async function refused(run: Promise<unknown>): Promise<errors.ResponseError & Re
     return error as errors.ResponseError & Record<string, unknown>
   }
   throw new Error("nothing was refused")
+}
+
+function viewMetadata(name: string): Promise<metadata.MaterializedView> {
+  return new Promise((resolve, reject) => client.metadata.getMaterializedView("js", name, (error, found) => (error ? reject(error) : resolve(found))))
 }
 
 test("hosts, tokens and replicas", async () => {
@@ -144,6 +149,14 @@ test("batches, timestamps and times to live", async () => {
   expect(row["ttl"]).toBeGreaterThan(3500)
 })
 
+test("metadata and rows of views of every kind", async () => {
+  for (const statement of everyView("js")) await client.execute(statement)
+  for (const [name, row] of Object.entries(ROW_OF_VIEW)) {
+    expect((await viewMetadata(name)).columns.map((column) => column.name).sort()).toEqual(Object.keys(row).sort())
+    await expect.poll(async () => ({ ...(await client.execute(`SELECT * FROM ${name}`, [], prepare)).first() }), { timeout: 30_000 }).toEqual(row)
+  }
+})
+
 test("metadata of tables, views and types", async () => {
   await client.execute("CREATE TYPE js.pair (x int, y text)")
   await client.execute(
@@ -154,7 +167,7 @@ test("metadata of tables, views and types", async () => {
   expect(table.columns.map(({ name }) => name).toSorted()).toEqual(["a", "b", "ck", "id", "m", "s"])
   expect([table.partitionKeys, table.clusteringKeys].map((columns) => columns.map(({ name }) => name))).toEqual([["id"], ["ck"]])
   expect([table.clusteringOrder, table.comment, table.gcGraceSeconds, table.isCompact]).toEqual([["DESC"], "a base", 864_000, false])
-  const view = await new Promise<metadata.MaterializedView>((resolve, reject) => client.metadata.getMaterializedView("js", "by_a", (error, found) => (error ? reject(error) : resolve(found))))
+  const view = await viewMetadata("by_a")
   expect([view.tableName, view.whereClause, view.includeAllColumns]).toEqual(["base", "a IS NOT NULL AND id IS NOT NULL AND ck IS NOT NULL", false])
   expect([view.partitionKeys, view.clusteringKeys].map((columns) => columns.map(({ name }) => name))).toEqual([["a"], ["id", "ck"]])
   expect((await client.metadata.getUdt("js", "pair")).fields.map(({ name }) => name)).toEqual(["x", "y"])

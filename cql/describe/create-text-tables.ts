@@ -70,14 +70,14 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
 
 /** REQUIRES: `view` selects from `base`, a table or a view. */
 export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
-  const { groups, includeAllColumns, whereClause, written } = view.view as ViewDescriptor
+  const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
   const shown = shownTable(view)
   const selectors = written?.selectors.map(selectorText) ?? inTextOrder(view).map((column) => quoteIdentifier(column.name))
   const selection = groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
-    `${INDENT}FROM ${view.view?.join?.clause ?? tableName(base)}`,
+    `${INDENT}FROM ${join === undefined ? tableName(base) : `${join.from} ON ${join.on}`}`,
     ...(whereClause === "" ? [] : [`${INDENT}WHERE ${whereClause}`]),
     ...keyClauses(shown, groups).map((clause) => `${INDENT}${clause}`),
     optionsText(shown, false, withInternals),

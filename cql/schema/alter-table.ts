@@ -15,13 +15,13 @@ import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, typeScop
 import { dependentIndexes } from "./indexes.ts"
 import { type MaskScope, checkMasksEnabled, withMask } from "./masks.ts"
 import { alteredOptions } from "./options.ts"
-import { renameInWhereClause } from "./where-text.ts"
 import { expandUserTypes, isCounter, resolveType } from "./types.ts"
 import { testType } from "../statements/value-compatibility.ts"
 import { hiddenName } from "./view-columns.ts"
 import { LOW_GC_GRACE } from "./view.ts"
-import { checkNoAlias, checkNotJoined, dependentViews, renamedInDefinition } from "../views/view-dependencies.ts"
+import { checkNoAlias, dependentViews } from "../views/view-dependencies.ts"
 import { withJoinMasks, withMasksOf } from "../views/view-masks.ts"
+import { withRenamedColumn } from "../views/view-renames.ts"
 
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
@@ -203,7 +203,7 @@ function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, keyspa
 }
 
 function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: Alteree): TableDescriptor[] {
-  let tables: readonly TableDescriptor[] = [table, ...views]
+  let tables: readonly TableDescriptor[] = [table, ...dependentViews(keyspace, table)]
   for (const { from, to } of alteration.columns) {
     const current = tables[0] as TableDescriptor
     const column = visible(current, from)
@@ -218,35 +218,10 @@ function renameColumns(alteration: Alteration<"rename">, { keyspace, table, view
       )
     }
     checkColumnName(to)
-    checkNotJoined(keyspace, table, from)
     checkNoAlias(views, to)
-    const following = tables.filter(({ view }) => view?.written === undefined)
-    tables = tables.map((each) => (following.includes(each) ? renamed(each, from, to) : renamedInDefinition(each, following, from, to)))
+    tables = withRenamedColumn(tables, { from, to })
   }
   return [...tables]
-}
-
-function renamed(table: TableDescriptor, from: string, to: string): TableDescriptor {
-  const columns = table.columns.map((column) => (column.name === from && column.hidden === null ? { ...column, name: to } : column))
-  const view = table.view === null ? null : renamedInView(table.view, from, to)
-  return { ...table, columns, view }
-}
-
-function renamedInView(view: ViewDescriptor, from: string, to: string): ViewDescriptor {
-  const whereClause = renameInWhereClause(view.whereClause, from, to)
-  if (view.groups === undefined) return { ...view, whereClause }
-  const { columns, selectors, having } = view.groups
-  if (columns.some(({ name }) => name === to)) throw new InvalidRequestError(`Cannot rename column ${quoteIdentifier(from)} to ${quoteIdentifier(to)}: a materialized view computes a column with that name`)
-  if (having !== undefined && columns.some(({ name, kind }) => name === from && kind === "regular")) {
-    throw new InvalidRequestError(`Cannot rename column ${quoteIdentifier(from)}: a materialized view with HAVING has an alias of that name`)
-  }
-  const groups = {
-    ...view.groups,
-    columns: columns.map((column) => (column.name === from && column.kind !== "regular" ? { ...column, name: to } : column)),
-    selectors: selectors.map((text) => renameInWhereClause(text, from, to)),
-    ...(having === undefined ? {} : { having: renameInWhereClause(having, from, to) }),
-  }
-  return { ...view, whereClause, groups }
 }
 
 function changeOptions(alteration: Alteration<"options">, { keyspace, table }: Alteree): TableDescriptor {

@@ -21,7 +21,7 @@ function described({ schema }: SchemaSandbox): string[] {
 function viewsOf({ descriptor, schema }: SchemaSandbox): unknown {
   const views = descriptor.keyspaces[0]!.tables.filter(({ view }) => view !== null).map(({ name, columns, view }) => ({ name, columns, view }))
   const isTable = (key: string): boolean => ["baseTable", "from", "right", "rightTable", "partOf"].includes(key)
-  return JSON.parse(JSON.stringify(views, (key, value: unknown) => (isTable(key) ? schema.tableById(value as number)!.name : value)))
+  return JSON.parse(JSON.stringify(views, (key, value: unknown) => (isTable(key) && typeof value === "number" ? schema.tableById(value)!.name : value)))
 }
 
 test("what DESCRIBE prints makes the same views again, in an order that works", () => {
@@ -35,7 +35,7 @@ test("what DESCRIBE prints makes the same views again, in an order that works", 
     `${view} w AS SELECT k AS "K", date, lower("Odd"), CAST(at AS date) AS day, - -k AS n, p.city, m[1] FROM a WHERE n > 0 PRIMARY KEY (day, "K", date)`,
     `${view} c AS SELECT * FROM w WHERE p_city IN ('it''s') PRIMARY KEY (lower_odd, date, "K")`,
     `${view} b AS SELECT day, sum(n * 2) FROM c GROUP BY day`,
-    `${view} hours AS SELECT floor(at, 1h, '2020-01-01T00:00:00Z') AS hour, count(*) FROM a GROUP BY hour`,
+    `${view} hours AS SELECT floor(at, 1h, '2020-01-01T00:00:00Z') AS hour, max(date) FROM a GROUP BY hour`,
     `${view} plain AS SELECT * FROM a PRIMARY KEY (at, k, date) WITH query_rewrite = true`,
     `${view} on_plain AS SELECT k, date FROM plain PRIMARY KEY (date, k)`,
     "ALTER TABLE a RENAME date TO seq",
@@ -47,6 +47,10 @@ test("what DESCRIBE prints makes the same views again, in an order that works", 
   const again = schemaOf(described(first))
   expect(described(again)).toEqual(described(first))
   expect(viewsOf(again)).toEqual(viewsOf(first))
+  first.run("ALTER TABLE z RENAME id TO seq")
+  first.run("ALTER TABLE a RENAME seq TO id")
+  expect(described(first).at(-1)).toContain(`ON left.id = "Z".v\n    WHERE left."Odd" = 'x' AND "Z".seq > 1 + 1`)
+  expect(described(schemaOf(described(first)))).toEqual(described(first))
 })
 
 test.each([

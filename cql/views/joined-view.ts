@@ -9,6 +9,7 @@ import { baseColumnOf } from "../../data/view-shape.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
+import { isGrouped } from "../schema/grouped-view.ts"
 import { freeze } from "../schema/types.ts"
 import { hiddenName } from "../schema/view-columns.ts"
 import { checkedRelation } from "../schema/view-where.ts"
@@ -47,7 +48,9 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
       isOuter: join.isOuter,
       rightTable: input.right.id,
       right: isRightStored ? right.id : input.right.id,
-      clause: clauseCql(join, scope, definition),
+      aliases: scope.aliases,
+      from: fromCql(join, scope),
+      on: definition.partitionKey.map((pair) => `${pair.left.fullName} = ${pair.right.fullName}`).join(" AND "),
       columns,
       origins: origins.map((each) => (each.side === "left" || isRightStored ? each : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId })),
       apart,
@@ -58,7 +61,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
 }
 
 function checkTables({ statement, left, right }: JoinInput): void {
-  if (statement.groupBy.length > 0 || statement.having !== undefined || statement.primaryKey.partitionKey.length === 0) {
+  if (isGrouped(statement)) {
     throw new InvalidRequestError("A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read")
   }
   for (const { name, view, compact } of [left, right]) {
@@ -134,13 +137,12 @@ function shownColumns(
   return { columns, origins, apart }
 }
 
-function clauseCql({ isOuter }: JoinClause, { tables, aliases }: JoinScope, { partitionKey }: JoinDefinition): string {
+function fromCql({ isOuter }: JoinClause, { tables, aliases }: JoinScope): string {
   const [left, right] = SIDES.map((side) => {
     const { keyspace, name } = tables[side]
     return `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}${aliases[side] === name ? "" : ` AS ${quoteIdentifier(aliases[side])}`}`
   })
-  const on = partitionKey.map((pair) => `${pair.left.fullName} = ${pair.right.fullName}`).join(" AND ")
-  return `${left} ${isOuter ? "LEFT JOIN" : "JOIN"} ${right} ON ${on}`
+  return `${left} ${isOuter ? "LEFT JOIN" : "JOIN"} ${right}`
 }
 
 function relationCql(statement: CreateViewStatement, given: Relation, scope: JoinScope): string {

@@ -1,6 +1,6 @@
 // What ALTER and DROP must see to because a view with a written definition stands on what they change.
 import type {
-  ColumnDescriptor, Computation, KeyspaceDescriptor, TableDescriptor, TypeDescriptor, ViewDescriptor, WrittenView,
+  ColumnDescriptor, Computation, KeyspaceDescriptor, TableDescriptor, TypeDescriptor, ViewDescriptor,
 } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -8,8 +8,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { parseWhere } from "../language/parse-relations.ts"
 import { TokenStream } from "../language/token-stream.ts"
 import { referencesUserType } from "../schema/types.ts"
-import { renameInWhereClause } from "../schema/where-text.ts"
-import { columnNode, expressionCql, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
+import { nodesIn, parseExpression } from "./expression-tree.ts"
 
 /** The views that read the table, joins by their own descriptors and not by their hidden sides. `column`: only those that read it. */
 export function dependentViews(keyspace: KeyspaceDescriptor, table: TableDescriptor, column?: ColumnDescriptor): TableDescriptor[] {
@@ -29,12 +28,6 @@ export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): 
   return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
 }
 
-/** Before a column of the table's key is renamed. Throws InvalidRequestError. */
-export function checkNotJoined(keyspace: KeyspaceDescriptor, table: TableDescriptor, column: string): void {
-  const joined = dependentViews(keyspace, table).find(({ view }) => view?.join !== undefined)
-  if (joined !== undefined) throw cannotRename(column, joined)
-}
-
 /** Before a view is dropped. Throws InvalidRequestError. */
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
   const names = keyspace.tables.filter(({ view }) => view?.written?.from === id).map(({ name }) => name)
@@ -50,23 +43,6 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
     if (!parseWhere(new TokenStream(view.whereClause)).some((relation) => "column" in relation && relation.column === column)) continue
     throw new InvalidRequestError(`Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`)
   }
-}
-
-/** The view once a column of the tables `renamed` is called `to`. Its own columns keep their names: `id` becomes `key AS id`. */
-export function renamedInDefinition(table: TableDescriptor, renamed: readonly TableDescriptor[], from: string, to: string): TableDescriptor {
-  const view = table.view as ViewDescriptor
-  const written = view.written as WrittenView
-  if (!renamed.some(({ id }) => id === written.from)) return table
-  // Its aggregates name the columns of its rows, and are described as if they named those of the table.
-  if (view.groups !== undefined) throw cannotRename(from, table)
-  const selectors = written.selectors.map(({ name, text }) => ({
-    name, text: expressionCql(replaceColumns(parseExpression(text), (column) => columnNode(column === from ? to : column))),
-  }))
-  return { ...table, view: { ...view, whereClause: renameInWhereClause(view.whereClause, from, to), written: { ...written, selectors } } }
-}
-
-function cannotRename(column: string, view: TableDescriptor): InvalidRequestError {
-  return new InvalidRequestError(`Cannot rename column ${quoteIdentifier(column)}: materialized view ${view.name} depends on its name. Drop the view first`)
 }
 
 /** Before a user type gets these fields: no computation may lose a field, and no stored key may change. Throws InvalidRequestError. */

@@ -97,6 +97,9 @@ public class Driver {
     TableMetadata people = shop.getTable("people").orElseThrow();
     System.out.println("people: " + names(people.getColumns().keySet()));
     System.out.println("people_by_town: a view of " + shop.getView("people_by_town").orElseThrow().getBaseTable());
+    for (String view : new String[] {"computed", "grouped", "joined", "nested", "whole"}) {
+      System.out.println("view " + view + ": " + names(shop.getView(view).orElseThrow().getColumns().keySet()));
+    }
     System.out.println("address: " + names(shop.getUserDefinedType("address").orElseThrow().getFieldNames()));
     System.out.println("people_by_name: an index of " + people.getIndex("people_by_name").orElseThrow().getTarget());
   }
