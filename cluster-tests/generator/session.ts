@@ -158,7 +158,9 @@ export class Session {
       const text = answerText(answer)
       // Lists with nulls in them, which ttl() and writetime() make, read as none.
       const odd = text.lines.find((line) => /(?:^|[ [({])0x[0-9a-f]* \((?!no list)/.test(line) && !line.includes("'"))
-      if (odd !== undefined) throw new Wrong(`a value that is none of its type: ${odd}`)
+      // As in Cassandra, the bounds of times that no timeuuid can have run over into its version (cql/far-times.txt).
+      const isFarBound = odd !== undefined && /(?:(?:7f){8}|(?:80){8}) \(Invalid version/.test(odd)
+      if (odd !== undefined && !isFarBound) throw new Wrong(`a value that is none of its type: ${odd}`)
       const body = text.lines.filter((line) => !line.startsWith("warning: "))
       lines.push(...(page === 0 ? body : body.slice(1)))
       cells.push(...text.rows)
