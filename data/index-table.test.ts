@@ -52,7 +52,7 @@ function entriesOf(index: IndexDescriptor, given: Row): string[] {
     const [, term] = decodeClustering(entry.row.clustering) as [Buffer, Buffer]
     const { clustering } = decodeEntry(entry.row.clustering)
     found.push(`${term.toString("hex")} ${clustering.length === 0 ? "partition" : "row"} ${entry.row.marker?.timestampLow ?? -1} ${entry.row.marker?.expiresAt ?? -1}`)
-  })
+  }, { position: { segment: 1, offset: 500 } })
   return found
 }
 
@@ -115,11 +115,11 @@ test("what a row adds to an index", () => {
   const given = row([cell(4, Buffer.from("x")), cell(5, Buffer.from("one"), { path: int(1) }), cell(5, Buffer.from("two"), { path: int(2) }), cell(6, Buffer.alloc(0), { path: int(5) })])
   expect(entriesOf(indexOn("v"), given)).toEqual(["78 row 9 0"])
   expect(entriesOf(indexOn("m", "keys"), given)).toEqual(["00000001 row 9 0", "00000002 row 9 0"])
-  expect(entriesOf(indexOn("m", "values"), given)).toEqual(["6f6e65 row 9 0", "74776f row 9 0"])
+  expect(entriesOf(indexOn("m", "values"), given)).toEqual(["6f6e65 row 500 0", "74776f row 500 0"])
   expect(entriesOf(indexOn("m", "entries"), given)).toEqual(["0000000400000001000000036f6e65 row 9 0", "00000004000000020000000374776f row 9 0"])
   expect(entriesOf(indexOn("l", "values"), given)).toEqual(["00000005 row 9 0"])
-  expect(entriesOf(indexOn("c"), given)).toEqual(["00000003 row 9 0"])
-  expect(entriesOf(indexOn("j"), given)).toEqual(["6a partition 9 0"])
+  expect(entriesOf(indexOn("c"), given)).toEqual(["00000003 row 500 0"])
+  expect(entriesOf(indexOn("j"), given)).toEqual(["6a partition 500 0"])
   expect(entriesOf(indexOn("s"), given)).toEqual([])
   expect(entriesOf(indexOn("s"), row([cell(3, int(8))], { isStatic: true, clustering: Buffer.alloc(0) }))).toEqual(["00000008 partition 9 0"])
 })
@@ -129,7 +129,7 @@ test("deletions add nothing, and what expires leaves with its cell", () => {
   expect(entriesOf(indexOn("v"), row([gone]))).toEqual([])
   expect(entriesOf(indexOn("c"), row([gone]))).toEqual([])
   expect(entriesOf(indexOn("v"), row([cell(4, Buffer.from("x"), { kind: CELL_KIND.expiring, ttlSeconds: 10, expiresAt: 99 })]))).toEqual(["78 row 9 99"])
-  expect(entriesOf(indexOn("c"), row([], { marker: { timestampHigh: 0, timestampLow: 3, ttlSeconds: 0, expiresAt: 0 } }))).toEqual(["00000003 row 3 0"])
+  expect(entriesOf(indexOn("c"), row([], { marker: { timestampHigh: 0, timestampLow: 3, ttlSeconds: 0, expiresAt: 0 } }))).toEqual(["00000003 row 500 0"])
 })
 
 test("the hidden table is compacted like its base and never repaired", () => {

@@ -2,7 +2,7 @@
 // indexed, on the same node, and is no table of any keyspace: a replica indexes what it holds itself.
 //
 // 1. An entry is a row without cells. Its clustering is where something is found, and its marker has the timestamp and the
-//    life time of the cell that it was made from:
+//    life time of the cell that it was made from (or see index-terms.ts):
 //
 //      class   tinyint   0: `term` is the value looked for; 1: the value is too long for an entry and `term` is empty; 2: `term`
 //                        is some of the value, from a character on (sasi-index.ts)

@@ -1,4 +1,8 @@
 // What a write adds to an index: the terms of one row as it is written, each with the timestamp and life time of its cell.
+//
+// Not so where several cells of a row can make the same entry: all cells that of a key column, equal elements of a list, equal values of
+// a map. The newest of them may expire or be deleted while an older one lives, or is still to come. Such entries never expire, and are
+// dated by their place in this node's commit log, so that whatever is written behind a sweep is newer than what the sweep has deleted.
 import { Buffer } from "../runtime/pure.ts"
 import { isMultiCell } from "./cql-type.ts"
 import { ENTRY_CLASS, type EntryClass, encodeEntry, shardKey, shardOf, shardToken } from "./index-table.ts"
@@ -7,7 +11,7 @@ import { splitPartitionKey } from "./partition-key.ts"
 import { CELL_KIND, type Cell, type Marker, type Row } from "./row.ts"
 import { MISSING_VALUE, decodeClustering } from "./row-format.ts"
 import type { IndexSchema, TableSchema } from "./schema.ts"
-import { compareInt64 } from "./timestamp.ts"
+import type { LogPosition } from "./local-store.ts"
 import { type SasiIndex, sasiEntries } from "./sasi-index.ts"
 import { packTuple } from "./types/tuples.ts"
 import type { Token } from "./topology.ts"
@@ -20,14 +24,22 @@ export interface IndexEntry {
 }
 
 const NO_BYTES = Buffer.alloc(0)
+/** Added to a segment's number: later than the times of cells, by which earlier builds dated all entries. */
+const LOG_TIME_HIGH = 1 << 30
 
-/** Calls `add` for each entry that the row makes in the table's indexes. `row` may be static, and part of a row. */
-export function indexEntries(table: TableSchema, token: Token, key: Uint8Array, row: Row, add: (entry: IndexEntry) => void, only: IndexSchema | null = null): void {
+/** Which entries are wanted: those that a record of the commit log makes in all indexes, or those of a stored row in one. */
+export type EntrySource = { readonly position: LogPosition } | { readonly index: IndexSchema }
+
+/** Calls `add` for each entry that the row makes. `row` may be static, and part of a row. */
+export function indexEntries(table: TableSchema, token: Token, key: Uint8Array, row: Row, add: (entry: IndexEntry) => void, source: EntrySource): void {
+  const { segment, offset } = "position" in source ? source.position : { segment: 0, offset: 0 }
+  const byLog: Marker = { timestampHigh: LOG_TIME_HIGH + segment, timestampLow: offset, ttlSeconds: 0, expiresAt: 0 }
   const { clustering: form } = table.keyForms
   for (const index of table.indexes) {
-    if (only !== null && index !== only) continue
+    if ("index" in source && index !== source.index) continue
     const anyRow = row.isStatic || index.column.kind === "partition_key"
-    visitTerms(table, index, key, row, (term, marker) => {
+    visitTerms(table, index, key, row, (term, cell) => {
+      const marker = cell === null ? byLog : life(cell)
       const rowPart = anyRow ? NO_BYTES : form === null ? row.clustering : form(row.clustering)
       if (index.sasi === null) add(entryOf(index, analyze(index, term), ENTRY_CLASS.term, token, key, rowPart, marker))
       else visitSasiEntries(index.sasi, term, (part, entryClass) => add(entryOf(index, part, entryClass, token, key, rowPart, marker)))
@@ -48,8 +60,8 @@ function visitSasiEntries(sasi: SasiIndex, value: Uint8Array, visit: (term: Uint
   if (isCut) visit(NO_BYTES, ENTRY_CLASS.long)
 }
 
-/** Calls `visit` for each term that the row makes in the index. */
-export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Array, row: Row, visit: (term: Uint8Array, marker: Marker) => void): void {
+/** Calls `visit` for each term that the row makes in the index, with the only cell that can make it; null: others can as well. */
+export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Array, row: Row, visit: (term: Uint8Array, cell: Cell | null) => void): void {
   const { column } = index
   // Nothing looks for vectors by value: their order is worked out from the rows.
   if (column.type.kind === "vector" && index.isStorageAttached) return
@@ -57,18 +69,17 @@ export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Arr
     case "partition_key":
     case "clustering": {
       if (column.kind === "clustering" && row.isStatic) return
-      const marker = newest(row)
-      if (marker === null) return
+      if (row.marker === null && row.cells.every(({ kind }) => kind === CELL_KIND.tombstone)) return
       const values = column.kind === "clustering" ? decodeClustering(row.clustering) : splitPartitionKey(table.partitionKey.length, key)
       const value = values[column.position] as Buffer
-      if (value !== MISSING_VALUE) visit(value, marker)
+      if (value !== MISSING_VALUE) visit(value, null)
       return
     }
     case "static":
     case "regular":
       if (row.isStatic !== (column.kind === "static")) return
       for (const cell of row.cells) {
-        if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone) visit(termOf(index, cell), life(cell))
+        if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone) visit(termOf(index, cell), mayRepeat(index) ? null : cell)
       }
   }
 }
@@ -91,12 +102,7 @@ function life({ timestampHigh, timestampLow, ttlSeconds, expiresAt, kind }: Cell
   return { timestampHigh, timestampLow, ttlSeconds, expiresAt: kind === CELL_KIND.expiring ? expiresAt : 0 }
 }
 
-/** The newest timestamp of what is there, for as long as anything is: without end. Null: only deletions. */
-function newest(row: Row): Marker | null {
-  let found: { readonly timestampHigh: number; readonly timestampLow: number } | null = row.marker
-  for (const cell of row.cells) {
-    if (cell.kind === CELL_KIND.tombstone) continue
-    if (found === null || compareInt64(cell.timestampHigh, cell.timestampLow, found.timestampHigh, found.timestampLow) > 0) found = cell
-  }
-  return found === null ? null : { timestampHigh: found.timestampHigh, timestampLow: found.timestampLow, ttlSeconds: 0, expiresAt: 0 }
+/** Whether elements of the column can have equal terms. */
+function mayRepeat({ column: { type }, descriptor: { part } }: IndexSchema): boolean {
+  return isMultiCell(type) && type.kind !== "set" && part !== "keys" && part !== "entries"
 }

@@ -82,7 +82,9 @@ export class MemoryStore implements LocalStore {
     for (const tombstone of update.tombstones) partition.deleteRange(tombstone, schema)
     for (const row of update.rows) {
       partition.write(row, schema)
-      indexEntries(schema, token, key, row, (entry) => partitionOf(this.#table(entry.index.table.id), entry.shardToken, entry.shardKey).write(entry.row, entry.index.table))
+      indexEntries(schema, token, key, row, (entry) => {
+        partitionOf(this.#table(entry.index.table.id), entry.shardToken, entry.shardKey).write(entry.row, entry.index.table)
+      }, { position: { segment: 1, offset: this.#offset } })
     }
     touched.forEach((clustering, index) => {
       const incoming = incomingRow(update, clustering, schema)

@@ -203,7 +203,8 @@ export class ViewHistory {
 
   async #client(random: Random): Promise<void> {
     const { clock } = this.cluster.simulation
-    while (!this.#isOver) {
+    // Where faults have refused every write so far there is nothing to check yet.
+    while (!this.#isOver || (this.acknowledged === 0 && clock.monotonicMs() < this.#endMs + 60_000)) {
       await clock.sleep(random.float() * 200)
       // Several writes of one row at once meet each other's messages under way.
       const place = this.#place(random)

@@ -16,7 +16,7 @@ import type { ReadExchange } from "../reads/read-exchange.ts"
 import { type MergedAnswer, mergeAnswers } from "../reads/read-merge.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { ReplicaLatency } from "../reads/replica-latency.ts"
-import { readResponse } from "../reads/response-reader.ts"
+import { type ResponsePartition, readResponse } from "../reads/response-reader.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -109,9 +109,14 @@ export class EntrySearch {
       await caughtUpOr(deps, exchange.staleEpoch, error)
       throw new EntriesMovedError(error)
     }
-    const answers = exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) }))
+    const answers = exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes).map(withoutDead) }))
     return roundOf(mergeAnswers(command, answers))
   }
+}
+
+/** What one replica has swept away says nothing of the rows of another. */
+function withoutDead(partition: ResponsePartition): ResponsePartition {
+  return { ...partition, rows: partition.rows.filter(({ live }) => live) }
 }
 
 function roundOf({ partitions, isCut, cutAt }: MergedAnswer): Round {

@@ -161,7 +161,7 @@ class EntryCollector implements RowSink {
     this.rows++
     // Entries keep views of the row, whose bytes are valid during this call only.
     const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    indexEntries(this.#of.table, this.#token, this.#key, row, (entry) => void this.#entries.push(entry), this.#of.index)
+    indexEntries(this.#of.table, this.#token, this.#key, row, (entry) => void this.#entries.push(entry), { index: this.#of.index })
     return true
   }
   partitionEnd(): void {}

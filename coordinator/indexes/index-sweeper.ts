@@ -4,7 +4,7 @@
 // 1. Every SWEEP_MS each index that has grown enough since its last sweep is walked, some entries at a time.
 // 2. The row that an entry names is read here. If it does not make this entry any more, the entry is deleted with its own
 //    timestamp. That is for good: what lost against a newer cell or a deletion never wins again, and a later write of the same
-//    value makes an entry with a later timestamp.
+//    value makes an entry with a later timestamp (data/index-terms.ts).
 // 3. Deletions are written as mutations of the index's hidden table; compactions drop them and what they delete.
 //
 // What it does not do: hurry. Queries are right with any number of such entries.
@@ -144,7 +144,7 @@ export class IndexSweeper {
     const entry = form === null ? row.clustering : formedEntry(row.clustering, form)
     // Values that are equal may have other bytes: 1.5 and 1.50.
     const isSame = (made: Row): boolean => index.table.compareClustering(made.clustering, 0, made.clustering.length, entry, 0, entry.length) === 0
-    for (const one of rows) indexEntries(table, token, key, one, (made) => void (found ||= isSame(made.row)), index)
+    for (const one of rows) indexEntries(table, token, key, one, (made) => void (found ||= isSame(made.row)), { index })
     return found
   }
 

@@ -44,7 +44,7 @@ function isFound(table: TableSchema, value: string, pattern: string): boolean {
     found ||= search.slices.some(({ start, startInclusive, end, endInclusive }) => {
       return compareToBound(clustering, 0, clustering.length, start, startInclusive ? -1 : 1, compare) > 0 && compareToBound(clustering, 0, clustering.length, end, endInclusive ? 1 : -1, compare) < 0
     })
-  })
+  }, { position: { segment: 1, offset: 0 } })
   return found
 }
 
@@ -113,7 +113,7 @@ test("texts of any length are found, and make a bounded number of entries", () =
   const entries = (value: string): number => {
     let count = 0
     const cell = { column: 1, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: 9, ttlSeconds: 0, expiresAt: 0, value: Buffer.from(value) }
-    indexEntries(table, TOKEN, Buffer.from("k"), { isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells: [cell] }, () => void count++)
+    indexEntries(table, TOKEN, Buffer.from("k"), { isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells: [cell] }, () => void count++, { position: { segment: 1, offset: 0 } })
     return count
   }
   const long = Array.from({ length: 20_000 }, (_, index) => index.toString(36)).join(" ")

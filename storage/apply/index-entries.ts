@@ -27,7 +27,7 @@ export function applyIndexEntries(
   for (let left = readUint32(bytes, items); left > 0; left--) {
     if (((bytes[item + 4] as number) & FLAG.range) === 0) {
       const row = decodeRow(new ByteReader(bytes, item))
-      indexEntries(schema, token, key, row, add)
+      indexEntries(schema, token, key, row, add, { position })
       for (const cache of vectors) cache.add(token, key, row)
     }
     item += readUint32(bytes, item)
