@@ -15,6 +15,7 @@ import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import { MAX_KEY_SIZE } from "./partition-key.ts"
 import { CELL_KIND } from "./row.ts"
 import type { ColumnId, TableSchema } from "./schema.ts"
+import { keyFormOf } from "./types/key-form.ts"
 import { WHOLE_TABLE_KEY } from "./view-groups.ts"
 import { type Projection, viewShape } from "./view-shape.ts"
 
@@ -56,6 +57,9 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
   const isComputed = shape.computed.size > 0 && view.view?.groups?.isWhole !== true
   if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || view.keyForms.partition !== null) return null
+  // Keys are compared by their bytes here. In a clustering 10.50 is at 10.5, and obligations may name it so.
+  const clustered = shape.keyColumns.slice(shape.partitionColumns).map((id) => base.columnById[id])
+  if (clustered.some((column) => column?.kind === "regular" && keyFormOf(column.type) !== null)) return null
   const parts = shape.keyColumns.map((id) => {
     if (shape.computed.has(id)) return base.partitionKey.length + base.clustering.length
     const column = base.columnById[id]
