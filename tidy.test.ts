@@ -33,7 +33,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
     "log", "merge", "directory",
   ],
   coordinator: [
-    "statements", "guardrails", "moves", "repair", "node-coordinator.ts", "batchlog", "paxos", "views", "groups", "indexes", "replica.ts", "reads", "counters", "hints", "writes", "requests",
+    "statements", "guardrails", "moves", "repair", "view-jobs", "node-coordinator.ts", "batchlog", "paxos", "views", "groups", "indexes", "replica.ts", "reads", "counters", "hints", "writes", "requests",
     "cluster",
   ],
 }

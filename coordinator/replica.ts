@@ -29,7 +29,7 @@ import { ReadTurns } from "./reads/read-turns.ts"
 import type { TracePart } from "./requests/trace.ts"
 import type { WaitingRequest } from "./requests/waiting-requests.ts"
 import { LocalWrites } from "./writes/local-writes.ts"
-import { SOURCES, WRITE_HEAD_SIZE, madeAtOf } from "./writes/write-message.ts"
+import { SOURCES, WRITE_HEAD_SIZE, madeAtOf, viewLevelOf } from "./writes/write-message.ts"
 
 /** Who asked, and what the answer carries. */
 interface Asker {
@@ -121,7 +121,7 @@ export class Replica {
       waiting.admit(message)
       // A hint or a repair is for this node whoever owns the range now.
       if (message.verb === VERB.write) this.#checkRoute(asker, mutation)
-      applied = this.#local.apply(mutation, madeAtOf(message), source, message.patienceMs)
+      applied = this.#local.applyAt(viewLevelOf(message), mutation, madeAtOf(message), source, message.patienceMs)
     } catch (error) {
       this.#refuse(asker, VERB.writeFailed, error)
       return

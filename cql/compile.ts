@@ -4,7 +4,7 @@ import type { Schema } from "../data/schema.ts"
 import { InvalidRequestError } from "./errors.ts"
 import type { FunctionContext } from "./functions/context.ts"
 import type { Statement } from "./language/ast.ts"
-import type { TruncateStatement } from "./language/ast-dml.ts"
+import type { SelectStatement, TruncateStatement } from "./language/ast-dml.ts"
 import { parseCounted } from "./language/parse.ts"
 import type { Plan, Prepared } from "./plan.ts"
 import { compileBatch, compileModification } from "./writes/batch.ts"
@@ -15,8 +15,10 @@ import { compileDescribe } from "./describe/describe.ts"
 import { findTable } from "./statements/find-table.ts"
 import { compileSchemaStatement } from "./schema/schema-statement.ts"
 import { compileWithRewrites } from "./views/query-rewrite.ts"
+import { compileSelect } from "./select/select.ts"
 import { SelectPlan } from "./select/select-plan.ts"
 import type { CompileContext } from "./statements/term.ts"
+import { compileViewJob } from "./views/view-job-plan.ts"
 import type { ModificationPlan } from "./writes/write-plan.ts"
 import { refuseReadOnly } from "./writes/write-table.ts"
 
@@ -48,7 +50,7 @@ export function compileStatement(text: string, schema: Schema, keyspace: string 
 function compilePlan(statement: Statement, context: CompileContext): Plan {
   switch (statement.kind) {
     case "select":
-      return compileWithRewrites(statement, context)
+      return statement.isChecked === true ? compileChecked(statement, context) : compileWithRewrites(statement, context)
     case "insert":
     case "insertJson":
     case "update":
@@ -58,6 +60,8 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
       return compileBatch(statement, context)
     case "truncate":
       return compileTruncate(statement, context)
+    case "viewJob":
+      return compileViewJob(statement, context)
     case "use":
       if (!context.schema.keyspaces.has(statement.keyspace)) throw new InvalidRequestError(`Keyspace '${statement.keyspace}' does not exist`)
       return statement
@@ -79,6 +83,15 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
     default:
       return compileSchemaStatement(statement, context.keyspace, context.functions)
   }
+}
+
+function compileChecked(statement: SelectStatement, context: CompileContext): Plan {
+  const { view } = findTable(statement.table, context)
+  const base = view === null || (view.groups ?? view.join) !== undefined ? null : context.schema.tableById(view.baseTable)
+  if (base === null) throw new InvalidRequestError("WITH CHECK is only supported on materialized views whose rows are rows of one table")
+  const plan = compileSelect(statement, context)
+  plan.checkedAgainst = base
+  return plan
 }
 
 function conditional(plan: ModificationPlan): Plan {

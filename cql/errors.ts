@@ -107,8 +107,8 @@ export class ReadTimeoutError extends RequestError {
   readonly received: number
   readonly required: number
   readonly dataPresent: boolean
-  constructor(consistency: Consistency, received: number, required: number, dataPresent: boolean) {
-    super(ERROR_CODE.readTimeout, "Operation timed out - received only " + received + " responses.")
+  constructor(consistency: Consistency, received: number, required: number, dataPresent: boolean, message: string | null = null) {
+    super(ERROR_CODE.readTimeout, message ?? "Operation timed out - received only " + received + " responses.")
     this.consistency = consistency
     this.received = received
     this.required = required

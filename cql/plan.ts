@@ -5,6 +5,8 @@ import type { MutationWriter } from "../data/mutation.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import type { Schema, SchemaDescriptor, TableSchema } from "../data/schema.ts"
+import type { ViewScope } from "../data/view-scope.ts"
+import type { ViewJobStatement } from "./language/ast-dml.ts"
 import type { RoleStatement } from "./language/ast-roles.ts"
 import type { Needs, SchemaNeed } from "./roles/need.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
@@ -28,7 +30,7 @@ export interface Prepared extends PreparedDescription {
   readonly needs: Needs
 }
 
-export type Plan = ReadPlan | WritePlan | BatchPlan | CasPlan | SchemaPlan | UsePlan | TruncatePlan | DescribePlan | RolePlan
+export type Plan = ReadPlan | WritePlan | BatchPlan | CasPlan | SchemaPlan | UsePlan | TruncatePlan | DescribePlan | RolePlan | ViewJobPlan
 
 /** Gives elements of lists their places. */
 export interface ListPaths {
@@ -113,6 +115,8 @@ export interface ReadPlan {
   readonly table: TableSchema
   /** Set when views may answer in the table's place. REQUIRES then: the plan itself is run only if there is no refusal. */
   readonly rewriting?: Rewriting | undefined
+  /** WITH CHECK: the base table that rows of the view are compared with. */
+  readonly checkedAgainst?: TableSchema | undefined
   /** The short way, for statements that have one. */
   readonly direct: DirectSelect | null
   /** What a refusal is sent with as well; an answer has them in its result. */
@@ -190,6 +194,17 @@ export interface UsePlan {
 export interface TruncatePlan {
   readonly kind: "truncate"
   readonly table: TableSchema
+}
+
+export interface ViewJobPlan {
+  readonly kind: "viewJob"
+  readonly action: ViewJobStatement["action"]
+  readonly view: TableSchema
+  /** How long the statement waits; a job goes on afterwards. */
+  readonly timeoutMs: number
+  readonly settings: { readonly isDryRun: boolean; readonly isComplete: boolean; readonly concurrency?: number; readonly rowsPerSecond?: number }
+  /** Null: the whole view. Throws InvalidRequestError. */
+  scope(values: BoundValues): ViewScope | null
 }
 
 /** A statement about roles and permissions: everything about it is decided when it is run, by who runs it. */

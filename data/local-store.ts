@@ -136,6 +136,8 @@ export interface StoreEvents {
    * only what is repaired; not to answer means 0.
    */
   repairedBefore?(table: TableId): number
+  /** The second as of which a view that is not immediate is read: what was alive then must stay. Null: it is read as of now. */
+  refreshedAt?(view: TableSchema): number | null
   /** A compaction has ended well. */
   compacted?(record: CompactionRecord): void
   /** The commit log could not be written or synced or is damaged; or a write was refused because the disk is full, the first of a row. */
@@ -173,6 +175,11 @@ export interface ScrubStore {
   replace(view: TableId, rows: readonly RowReplacement[]): Promise<number>
   /** Rises when something is written to the table. From 0 at each start. */
   changes(table: TableId): number
+  /**
+   * The 4,096ths of the ring, numbered in token order, in which the table was written since the call that gave `mark`; and a new mark.
+   * Marks do not outlive the process.
+   */
+  writtenSince(table: TableId, mark: number): { readonly buckets: readonly number[]; readonly mark: number }
   /** Where writes came below what had been purged (F6): there the table's views may differ from it. */
   lateRanges(table: TableId): readonly TokenRange[]
   /** A scrub that began after all writes in the range has put its views right. */

@@ -96,7 +96,7 @@ export interface ViewMaintenance {
   readonly isDeferred: boolean
   /** Readers are warned when the last refresh is older; 0: never. */
   readonly maxStalenessSeconds: number
-  /** When writes stopped updating it, or its build began; since 1970. Meaningless while it is immediate. */
+  /** When it became immediate or ceased to be, or its deferred build began; since 1970. */
   readonly sinceSeconds: number
 }
 

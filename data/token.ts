@@ -72,3 +72,31 @@ export function rangesIntersect(a: TokenRange, b: TokenRange): boolean {
   }
   return false
 }
+
+/** The seam has nothing before it, and stays. */
+export function tokenBefore(token: Token): Token {
+  if (isSeam(token)) return token
+  return token.low > 0 ? { high: token.high, low: token.low - 1 } : { high: token.high - 1, low: 0xffffffff }
+}
+
+/** The tokens that are in both; null: none. REQUIRES: neither wraps around. */
+export function commonRange(a: TokenRange, b: TokenRange): TokenRange | null {
+  const start = compareTokens(a.start, b.start) > 0 ? a.start : b.start
+  const end = compareTokens(a.end, b.end) < 0 ? a.end : b.end
+  return compareTokens(start, end) < 0 ? { start, end } : null
+}
+
+/** The range from the token on, the token included; null: nothing. REQUIRES: it does not wrap around. */
+export function restOf(range: TokenRange, token: Token): TokenRange | null {
+  return commonRange(range, { start: tokenBefore(token), end: MAX_TOKEN })
+}
+
+/** From 0 to 1: how far a walk through the ranges has come at `token` in `ranges[index]`. REQUIRES: none wraps around. */
+export function fractionWalked(ranges: readonly TokenRange[], index: number, token: Token): number {
+  let [walked, all] = [0, 0]
+  for (const [at, { start, end }] of ranges.entries()) {
+    if (at === index) walked = all + Math.max(0, token.high - start.high)
+    all += end.high - start.high + 1
+  }
+  return walked / all
+}

@@ -16,7 +16,7 @@ import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
 /** A mutation of the largest size, and a schema, fit. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024
 /** Asked many times a second. */
-const UNLOGGED = new Set(["repairprogress", "backupread", "restorerows"])
+const UNLOGGED = new Set(["repairprogress", "viewprogress", "backupread", "restorerows"])
 
 export interface TestingState {
   /** Throws an Error that says what is wrong with the text. */

@@ -55,6 +55,7 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   max_hints_size_per_host: mebibytes("--max-hints-size-per-host"),
   max_view_backlog_size: mebibytes("--max-view-backlog-size"),
   catch_up_rate: text("--catch-up-rate"),
+  max_pending_view_updates: text("--max-pending-view-updates"),
   cdc_enabled: flag({ no: "--no-cdc" }),
   cdc_total_space: mebibytes("--cdc-total-space"),
   cdc_block_writes: flag({ no: "--no-cdc-block-writes" }),

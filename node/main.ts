@@ -35,6 +35,9 @@ export async function main(argv: readonly string[]): Promise<void> {
     .action(async (options: { data: string; once: boolean }) => {
       await (await import("./watch-command.ts")).runWatch(options.data, options.once)
     })
+  addWords(program, "view", "verify and repair materialized views, and steer their jobs: view --help", async (words: string[]) => {
+    await (await import("./views/view-command.ts")).runViewCommand(words)
+  })
   addWords(program, "nodetool", "operate one node: nodetool --help", async (words: string[]) => {
     await (await import("./nodetool/nodetool.ts")).runNodetool(words)
   })

@@ -17,7 +17,7 @@ export function operationParts(parts: NodeParts): OperationParts {
       mover: parts.mover, drain: () => drainNode(parts), mode: () => modeOf(parts),
     },
     schema: () => metadata.current().schema, storage: store.operations as StoreOperations, nowMicros: () => clock.nowMicros(),
-    beginImport: () => coordinator.beginImport(), repairs: parts.repairCommands,
+    beginImport: () => coordinator.beginImport(), repairs: parts.repairCommands, viewJobs: parts.viewJobs,
     system, clock, controls: controlsOf(parts), unexpectedExceptions: () => parts.bugs.count, phi: (node) => heartbeats.phi(node),
   }
 }

@@ -11,8 +11,9 @@ import { CLUSTER_REPORTS, ringTokens } from "./reports/cluster-reports.ts"
 import { NODE_REPORTS } from "./reports/node-reports.ts"
 import type { ReportParts } from "./reports/report-parts.ts"
 import { TABLE_REPORTS } from "./reports/table-reports.ts"
+import { VIEW_OPERATIONS, type ViewParts } from "./views/view-operations.ts"
 
-export interface OperationParts extends ReportParts, RepairParts {
+export interface OperationParts extends ReportParts, RepairParts, ViewParts {
   readonly members: MemberParts
   nowMicros(): number
   /** NodeCoordinator.beginImport. */
@@ -26,6 +27,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...CLUSTER_REPORTS,
   ...TABLE_REPORTS,
   ...NODE_REPORTS,
+  ...VIEW_OPERATIONS,
   status: ({ members }, parameters) => Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
   ring: ({ members, system }, parameters) => ({ members: membersOf(members, parameters.get("keyspace")), tokens: ringTokens(system) }),
   decommission: async ({ members }, parameters) => {

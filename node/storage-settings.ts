@@ -26,6 +26,8 @@ export interface StorageSettings {
   readonly maxHintsBytesPerHost: number
   /** Of commit log that is kept for the views of nodes that are away. */
   readonly maxViewBacklogBytes: number
+  /** Owed to replicas of views that are up: from a tenth of it on writes to tables with views are throttled, from all of it refused. */
+  readonly maxPendingViewUpdates: number
   /** What a busy node sends to those that were away; 0: no limit. */
   readonly catchUpRowsPerSecond: number
   /** Change data capture: whether this node does it, how much it keeps, and whether writes are refused beyond or old changes dropped. */
@@ -56,6 +58,7 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
   maxHintWindowMs: 3 * 3_600_000,
   maxHintsBytesPerHost: 1024 * MEBIBYTE,
   maxViewBacklogBytes: 1024 * MEBIBYTE,
+  maxPendingViewUpdates: 2_000_000,
   catchUpRowsPerSecond: 5000,
   cdcEnabled: true,
   cdcTotalSpaceBytes: 4096 * MEBIBYTE,
@@ -78,6 +81,7 @@ export interface StorageWords {
   readonly maxHintWindow: number
   readonly maxHintsSizePerHost: number
   readonly maxViewBacklogSize: number
+  readonly maxPendingViewUpdates: number
   readonly catchUpRate: number
   readonly cdc: boolean
   readonly cdcTotalSpace: number
@@ -103,6 +107,7 @@ export function addStorageOptions(command: Command, integer: (least: number, mos
     .option("--stream-throughput-outbound <mebibytes>", "what a node sends in a second to those that copy its rows; 0: no limit", integer(0, 1_048_576), defaults.streamThroughputBytes / MEBIBYTE)
     .option("--max-hint-window <ms>", "a node that is away for longer gets no more hints", integer(0, 2 ** 40), defaults.maxHintWindowMs)
     .option("--max-hints-size-per-host <mebibytes>", "hints kept for one node; 0: no limit", integer(0, 1_048_576), defaults.maxHintsBytesPerHost / MEBIBYTE)
+    .option("--max-pending-view-updates <count>", "with more, writes to tables with views are refused", integer(1, 2 ** 31), defaults.maxPendingViewUpdates)
     .option("--max-view-backlog-size <mebibytes>", "commit log kept for views of nodes that are away", integer(1, 1_048_576), defaults.maxViewBacklogBytes / MEBIBYTE)
     .option("--catch-up-rate <rows>", "what a busy node sends in a second to those that were away; 0: no limit", integer(0, 1e9), defaults.catchUpRowsPerSecond)
     .option("--no-cdc", "capture no changes on this node, whatever tables say")
@@ -125,6 +130,7 @@ export function storageSettings(words: StorageWords): StorageSettings {
     streamThroughputBytes: words.streamThroughputOutbound * MEBIBYTE,
     maxHintWindowMs: words.maxHintWindow,
     maxHintsBytesPerHost: words.maxHintsSizePerHost * MEBIBYTE,
+    maxPendingViewUpdates: words.maxPendingViewUpdates,
     maxViewBacklogBytes: words.maxViewBacklogSize * MEBIBYTE,
     catchUpRowsPerSecond: words.catchUpRate,
     cdcEnabled: words.cdc,
@@ -163,6 +169,7 @@ export function storageSettingRows(settings: StorageSettings): [string, string][
     ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`], ["concurrent_compactors", `${settings.concurrentCompactors}`],
     ["compaction_throughput", `${settings.compactionThroughputBytes / MEBIBYTE}MiB/s`], ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
     ["max_hint_window", `${settings.maxHintWindowMs}ms`], ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
+    ["max_pending_view_updates", `${settings.maxPendingViewUpdates}`],
     ["max_view_backlog_size", `${settings.maxViewBacklogBytes / MEBIBYTE}MiB`], ["catch_up_rate", `${settings.catchUpRowsPerSecond}`],
   ]
 }

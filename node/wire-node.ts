@@ -29,6 +29,9 @@ import { TimedStore } from "../coordinator/requests/timed-store.ts"
 import { StatementExecutor } from "../coordinator/statements/execute.ts"
 import { NewestSchema } from "../coordinator/statements/newest-schema.ts"
 import { type ScrubRecord, type ScrubFile, Scrubber } from "../coordinator/views/scrubber.ts"
+import { ViewJobs } from "../coordinator/view-jobs/view-jobs.ts"
+import { ViewPressure } from "../coordinator/views/pressure.ts"
+import { refreshedAt } from "../coordinator/views/view-state.ts"
 import { ViewManager } from "../coordinator/views/view-manager.ts"
 import type { CompactionRecord, LocalStore } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
@@ -106,11 +109,17 @@ interface StorageParts {
   readonly repairRecords: RepairRecords
 }
 
-interface RequestParts extends RepairingParts {
-  readonly coordinator: NodeCoordinator
-  readonly mover: Mover
+/** What looks after views in the background. */
+interface ViewWorkParts {
   readonly scrubber: Scrubber
   readonly dirtyWork: DirtyWork
+  readonly viewJobs: ViewJobs
+  readonly viewPressure: ViewPressure
+}
+
+interface RequestParts extends RepairingParts, ViewWorkParts {
+  readonly coordinator: NodeCoordinator
+  readonly mover: Mover
   readonly executor: StatementExecutor
   /** What clients talk to. */
   readonly handler: RequestHandler
@@ -221,7 +230,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
   const { clock, disk, jobs } = ports
   const views: ViewManager = new ViewManager({
     maxSegments: Math.ceil(config.storage.maxViewBacklogBytes / config.storage.commitlogSegmentSizeBytes),
-    dirtyFile: stateFile(disk, config.dataDirectory, "dirty"), pace,
+    dirtyFile: stateFile(disk, config.dataDirectory, "dirty"), buildFile: stateFile(disk, config.dataDirectory, "view-builds"), pace,
     self, incarnation: identity.incarnation, router, metadata, liveness: heartbeats, clock, voided, waiting, store: () => local, log: (line) => log.info(line), reportBug: bugs.report,
     ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
   })
@@ -232,6 +241,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
     events: {
       obligation: (bytes, position) => views.obligation(bytes, position),
       owed: (table) => views.owed(table), repairedBefore: (table) => repairRecords.knownBefore(table),
+      refreshedAt: (view) => refreshedAt(metadata.current(), view),
       compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
       failed: failures.backgroundFailed, logFailed: failures.logFailed, diskFailed: failures.diskFailed,
     },
@@ -263,11 +273,12 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const system: SystemSource = {
     releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, snapshot: () => metadata.current(), self, liveness: heartbeats, generation: Math.floor(base.startedMicros / 1e6),
     clients: () => protocol.clients(), settings: () => settingRows(config), stats: (table) => store.stats(table), compactions: () => store.compactions?.() ?? [], activity,
+    views: () => viewParts,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
   const coordinator = new NodeCoordinator({
     self, store: local, router, metadata, liveness: heartbeats, clock, random: random.child("coordinator"), hints, voided, waiting, derive: views.derive, virtualTables: createVirtualTables(system),
-    timeouts, changes: storage.changes, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
+    viewWaits: views.synchronous, timeouts, changes: storage.changes, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() }, writesSettled: () => local.writesSettled(),
     figureSizes: config.figureSizes,
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
@@ -285,15 +296,12 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     isLeader: () => metadata.isLeader, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
     owes: async () => views.pending > 0 || [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
   })
-  const scrubber = new Scrubber({
-    self, incarnation: base.identity.incarnation, router, metadata, liveness: heartbeats, voided, clock, store: () => local, log: (line) => base.log.info(line), reportBug: bugs.report,
-    read: (command, consistency, sink, completion) => coordinator.read(command, consistency, sink, completion), file: scrubFile(base), pace: storage.pace,
-  })
-  const dirtyWork = new DirtyWork({ metadata, liveness: heartbeats, clock, views, scrubs: scrubber.dirty, log: (line) => base.log.info(line), reportBug: bugs.report })
+  const viewParts = wireViewWork(base, cluster, storage, coordinator)
   const functions = functionContext(base)
   const { security = OPEN } = config
   const logins = security.hasLogins ? new Logins({ metadata, clock, jobs: ports.passwordJobs, random: random.child("logins"), log: base.log, settings: security, ...(ports.audit === undefined ? {} : { audit: ports.audit.record }) }) : null
   const executor = new StatementExecutor({
+    viewJobs: viewParts.viewJobs, viewPressure: viewParts.viewPressure,
     self, coordinator, metadata, clock, random, reportBug: bugs.report, compile: (text, schema, keyspace, hidesMasked) => compileStatement(text, schema, keyspace, functions, hidesMasked),
     ...(functions.scripts === undefined ? {} : { scripts: functions.scripts }),
     ...(config.guardrails === undefined ? {} : { guardrails: config.guardrails }),
@@ -311,7 +319,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     reportBug: bugs.report, authenticator: logins, maxFrameSize: security.maxFrameBytes, maxTotalBytes: security.maxBytesInFlight,
     maxConnections: security.maxConnections, maxConnectionsPerAddress: security.maxConnectionsPerAddress, overLimit: (line) => base.log.warn(line),
   })
-  return { coordinator, mover, scrubber, dirtyWork, ...repairing, executor, handler, protocol, logins, system, timeouts }
+  return { coordinator, mover, ...viewParts, ...repairing, executor, handler, protocol, logins, system, timeouts }
 }
 
 /** Clients' requests to this node and writes to its tables. Not local reads and view entries: a backlog makes those itself. */
@@ -329,6 +337,23 @@ export function loadBytes(metadata: MetadataService, store: LocalStore): number 
   let bytes = 0
   for (const table of storedTables(metadata.current())) bytes += store.stats(table.id).diskBytes
   return bytes
+}
+
+function wireViewWork(base: Base, cluster: ClusterParts, { local, views, pace }: StorageParts, coordinator: NodeCoordinator): ViewWorkParts {
+  const { self, router, metadata, voided, heartbeats } = cluster
+  const { ports: { clock, disk }, config, identity: { incarnation }, bugs } = base
+  const shared = { self, incarnation, metadata, liveness: heartbeats, clock, views, log: (line: string) => base.log.info(line), reportBug: bugs.report }
+  const scrubber = new Scrubber({
+    ...shared, router, voided, store: () => local, read: coordinator.read.bind(coordinator), file: scrubFile(base), pace, owes: () => views.pending > 0,
+  })
+  const file = stateFile(disk, config.dataDirectory, "view-jobs")
+  const maxPending = config.storage.maxPendingViewUpdates
+  return {
+    scrubber,
+    dirtyWork: new DirtyWork({ ...shared, scrubs: scrubber.dirty }),
+    viewJobs: new ViewJobs({ ...shared, store: local, scrubber, file, isLeader: () => metadata.isLeader }),
+    viewPressure: new ViewPressure({ ...shared, messages: scrubber.messages, pending: () => views.pressing, maxPending }),
+  }
 }
 
 function scrubFile({ ports: { disk }, config: { dataDirectory }, log }: Base): ScrubFile {

@@ -16,6 +16,9 @@ import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 import { namedViews, schemaOf } from "./view-history.ts"
 import { RowCollector, readBase, recompute, showEntries } from "./view-oracle.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { scrub } from "./view-session.ts"
+import type { ViewJobs } from "../../coordinator/view-jobs/view-jobs.ts"
 
 const SHAPES: readonly ViewDefinition[] = [{ keys: ["a"], select: ["b"] }, { keys: [], select: ["b"] }]
 const NODES = [1, 2, 3]
@@ -82,32 +85,32 @@ class Race {
   }
 
   async #scrub(name: string): Promise<void> {
-    const { clock } = this.cluster.simulation
-    const job = `${name} ${clock.monotonicMs()}`
-    for (;;) {
-      await clock.sleep(300)
-      if (this.#isOver) return
-      const node = NODES.find((each) => this.cluster.isRunning(each))
-      if (node === undefined) continue
-      const asked = this.cluster.node(node).parts.scrubber.jobs.ask(job, this.cluster.table("k", name).id, true, {})
-      const answer = await Promise.race([asked, clock.sleep(20_000).then(() => null)])
-      if (answer === null || answer.total.state === "failed") return
-      this.held = Math.max(this.held, answer.total.held)
+    const { cluster } = this
+    const view = cluster.table("k", name)
+    const id = await this.#ask((jobs) => jobs.begin(view, { kind: "repair", isDryRun: false }))
+    while (id !== null && !this.#isOver) {
+      await cluster.simulation.clock.sleep(300)
+      const held = cluster.running.reduce((sum, { parts }) => sum + parts.scrubber.entries.heldOf(view.id), 0)
+      this.held = Math.max(this.held, held)
+      const isRunning = cluster.state.viewJobs?.jobs.find((job) => job.id === id)?.state === "running"
+      if (isRunning && held === 0) continue
       // What waits to be replaced is so by the scrub that is always on.
-      if (answer.total.state === "done" || answer.total.held > 0) {
-        this.scrubs++
-        return
-      }
+      if (isRunning) await this.#ask((jobs) => jobs.outcome(id, 2000).then(() => jobs.cancel(id)))
+      this.scrubs++
+      return
     }
   }
 
+  /** Null: it was refused, or the node has died. */
+  async #ask<T>(question: (jobs: ViewJobs) => Promise<T>): Promise<T | null> {
+    const [node] = this.cluster.running
+    if (node === undefined) return null
+    const answer = question(node.parts.viewJobs).catch((error: unknown) => (kindOfError(error) === "expected" ? null : Promise.reject(error)))
+    return Promise.race([answer, this.cluster.simulation.clock.sleep(20_000).then(() => null)])
+  }
+
   async scrubToEnd(name: string): Promise<void> {
-    const { cluster } = this
-    for (let state = "running"; state === "running"; await cluster.sleep(2000)) {
-      const { total } = await cluster.wait(cluster.node(1).parts.scrubber.jobs.ask(`last ${name}`, cluster.table("k", name).id, true, {}))
-      expect(total.problem).toBe(null)
-      state = total.state
-    }
+    expect(await scrub(this.cluster, name, true)).toMatchObject({ state: "done" })
   }
 
   async #nemesis(random: Random, calmMs: number): Promise<void> {

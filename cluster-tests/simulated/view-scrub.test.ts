@@ -9,7 +9,6 @@ import { tokenOf } from "../../data/token.ts"
 import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
 import { viewPartitionKey } from "../../coordinator/views/entry-mutation.ts"
 import { mutationOf } from "../../coordinator/views/entry-scrub.ts"
-import type { JobState } from "../../coordinator/views/scrub-jobs.ts"
 import { baseRow, rowView } from "../../coordinator/views/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -20,6 +19,7 @@ import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 import { SHAPES, namedViews, schemaOf } from "./view-history.ts"
 import { RowCollector, readBase, recompute, showEntries } from "./view-oracle.ts"
+import { NOTHING_FOUND, scrub } from "./view-session.ts"
 
 const BY_A: ViewDefinition = { keys: ["a"], select: ["b"] }
 const NODES = [1, 2, 3]
@@ -65,18 +65,6 @@ async function expectEqualAtOne(cluster: SimulatedCluster, shapes: readonly View
   }
 }
 
-/** Goes through the view on all nodes; resolves when they are done. */
-async function scrub(cluster: SimulatedCluster, name: string, mends: boolean): Promise<JobState> {
-  const { id } = cluster.table("k", name)
-  const job = `${name} ${mends} ${cluster.simulation.clock.monotonicMs()}`
-  for (let polls = 0; polls < 1000; polls++) {
-    const { total } = await cluster.wait(cluster.node(1).parts.scrubber.jobs.ask(job, id, mends, {}))
-    if (total.state !== "running") return total
-    await cluster.sleep(500)
-  }
-  throw new Error("the scrub does not end")
-}
-
 test("a view table that is lost on one node is made again", async () => {
   const cluster = await start(1, [BY_A])
   for (let count = 0; count < 10; count++) await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a${count % 3}', 'b') USING TIMESTAMP 10`)
@@ -86,10 +74,10 @@ test("a view table that is lost on one node is made again", async () => {
   await cluster.wait(cluster.node(2).store.truncate(cluster.table("k", "v0").id))
   expect(shownBy(cluster, 2, BY_A)).toEqual([])
   const found = await scrub(cluster, "v0", false)
-  expect([found.state, found.counts.mismatches]).toEqual(["done", { missing: 10, ghost: 0, stale: 0, hiding: 0 }])
+  expect(found).toMatchObject({ ...NOTHING_FOUND, missing: 10 })
   expect(shownBy(cluster, 2, BY_A)).toEqual([])
   const mended = await scrub(cluster, "v0", true)
-  expect([mended.state, mended.problem]).toEqual(["done", null])
+  expect(mended).toMatchObject({ ...NOTHING_FOUND, missing: 10 })
   for (const node of NODES) expect(shownBy(cluster, node, BY_A)).toEqual(expected)
 })
 
@@ -144,11 +132,11 @@ forSeeds("any wrong view becomes right on every node", "cluster-tests/simulated/
   await expectEqualAtOne(cluster, shapes, "before")
   const views = shapes.map((_, index) => cluster.table("k", `v${index}`))
   for (const view of views) for (let count = 0; count < 4; count++) await corrupt(cluster, random, base, view)
-  for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject({ state: "done", problem: null })
+  for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject({ state: "done" })
   await expectEqualAtOne(cluster, shapes, "scrubbed")
   // A scrub of what is right finds nothing and writes nothing.
   const before = await Promise.all(NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))))
-  for (const { name } of views) expect((await scrub(cluster, name, true)).counts).toMatchObject({ mended: 0, held: 0, unsure: 0, findings: [] })
+  for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject(NOTHING_FOUND)
   expect(await Promise.all(NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))))).toEqual(before)
   // Nothing is left that would hide what is written later.
   for (let count = 0; count < 25; count++) await write(cluster, statement(random).replace(/TIMESTAMP \d+/, `TIMESTAMP ${STAMP + 20 + count}`))

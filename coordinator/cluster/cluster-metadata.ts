@@ -6,6 +6,7 @@ import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import type { Move, MoveChange } from "./move.ts"
 import type { Replication } from "./replication.ts"
 import type { SchemaPatch } from "./schema-patch.ts"
+import type { JobStep, ViewJobsState } from "./view-jobs.ts"
 
 /** One entry of the metadata log. */
 export type Change =
@@ -23,6 +24,7 @@ export type Change =
   | { readonly kind: "truncate"; readonly table: number }
   /** Refused with StaleSchemaError when roles have changed since `expected` (Snapshot.rolesEpoch). */
   | { readonly kind: "roles"; readonly expected: Epoch; readonly patch: RolesPatch }
+  | ({ readonly kind: "viewJob" } & JobStep)
   /** A node has built a view. */
   | { readonly kind: "viewBuild"; readonly view: number; readonly node: number; readonly status: "STARTED" | "SUCCESS" }
 
@@ -51,6 +53,9 @@ export interface Snapshot {
   readonly move: Move | null
   /** View table id to the status of each node. */
   readonly viewBuilds: ReadonlyMap<number, ReadonlyMap<number, "STARTED" | "SUCCESS">>
+  readonly viewJobs: ViewJobsState
+  /** Of the last change of ownership anywhere. */
+  readonly ringEpoch: Epoch
   /** Throws nothing; an unknown keyspace has no replicas. Cheap: a binary search, no allocation. */
   placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement
   /** How many replicas the keyspace is to have; an unknown keyspace is local. */

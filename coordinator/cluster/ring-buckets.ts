@@ -1,6 +1,6 @@
 // The ring cut into 4,096 equal buckets by the top bits of a token. A set of them is a bigint with one bit for each, so that it has
 // a fixed size however many tokens were added, and union and difference are single operators.
-import { MIN_TOKEN, compareTokens } from "../../data/token.ts"
+import { MIN_TOKEN, commonRange } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 
 export type Buckets = bigint
@@ -36,9 +36,8 @@ export function partsWithin(range: TokenRange, buckets: Buckets): TokenRange[] {
   const parts: TokenRange[] = []
   for (const { index, 0: run } of bits.matchAll(/1+/g)) {
     const [from, to] = [tokenBefore(BUCKET_COUNT - index - run.length), tokenBefore(BUCKET_COUNT - index)]
-    const start = compareTokens(from, range.start) > 0 ? from : range.start
-    const end = compareTokens(to, range.end) < 0 ? to : range.end
-    if (compareTokens(start, end) < 0) parts.push({ start, end })
+    const part = commonRange(range, { start: from, end: to })
+    if (part !== null) parts.push(part)
   }
   return parts.reverse()
 }

@@ -12,6 +12,7 @@ import { applyMove, beginning, checkNobodyLost } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
+import { type JobStep, NO_VIEW_JOBS, type ViewJobsState, applyJobStep, followViews, schemaAfterStep, viewsOf } from "./view-jobs.ts"
 
 /** JSON: what the metadata log's snapshot file and a follower's catch-up carry. */
 export interface MetadataState extends Ownership {
@@ -28,6 +29,8 @@ export interface MetadataState extends Ownership {
   /** The highest number that any node has had. */
   readonly lastNode: number
   readonly viewBuilds: readonly ViewBuild[]
+  /** Absent: there never was one. */
+  readonly viewJobs?: ViewJobsState
   /** Of tables that are not in the schema descriptor (system_traces, ...): table id in decimal to epoch. */
   readonly systemTruncations: Readonly<Record<string, Epoch>>
   /** Of the metadata log's entry at `epoch`, and who votes on the next ones. */
@@ -65,6 +68,28 @@ export function emptyState(clusterName: string, clusterId = ""): MetadataState {
 
 /** The state after one more entry of the log. Throws StaleSchemaError, and then nothing has changed. */
 export function applyChange(state: MetadataState, change: Change): MetadataState {
+  return withViewsFollowed(state, applyAlone(state, change))
+}
+
+/** What follows for builds and jobs when views, their builds or the nodes have changed. */
+function withViewsFollowed(before: MetadataState, after: MetadataState): MetadataState {
+  if (after.schema === before.schema && after.viewBuilds === before.viewBuilds) return after
+  const views = viewsOf(after.schema)
+  // A node may report a build that was cancelled meanwhile.
+  const state = { ...after, viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true) }
+  const viewJobs = followViews(state.viewJobs ?? NO_VIEW_JOBS, before.schema, state)
+  return viewJobs === NO_VIEW_JOBS ? state : { ...state, viewJobs }
+}
+
+function applyViewJob(state: MetadataState, step: JobStep, epoch: Epoch): MetadataState {
+  const schema = schemaAfterStep(step, state)
+  const next = schema === null ? { ...state, epoch } : applySchema(state, state.schemaEpoch, schema, epoch)
+  const viewJobs = applyJobStep(state.viewJobs ?? NO_VIEW_JOBS, step, next)
+  if (viewJobs === null) throw new StaleSchemaError("the view is gone, or too many jobs are running")
+  return { ...next, viewJobs }
+}
+
+function applyAlone(state: MetadataState, change: Change): MetadataState {
   const epoch = state.epoch + 1
   switch (change.kind) {
     case "schema":
@@ -97,6 +122,8 @@ export function applyChange(state: MetadataState, change: Change): MetadataState
     case "roles":
       if (change.expected !== (state.rolesEpoch ?? 0)) throw new StaleSchemaError(`the roles have changed at epoch ${state.rolesEpoch}, expected ${change.expected}`)
       return { ...state, epoch, roles: patchRoles(state.roles ?? NO_ROLES, change.patch), rolesEpoch: epoch }
+    case "viewJob":
+      return applyViewJob(state, change, epoch)
     case "viewBuild": {
       const others = state.viewBuilds.filter(({ view, node }) => view !== change.view || node !== change.node)
       return { ...state, epoch, viewBuilds: [...others, { view: change.view, node: change.node, status: change.status }] }
@@ -282,6 +309,12 @@ class StateSnapshot implements Snapshot {
   }
   get schemaEpoch(): Epoch {
     return this.state.schemaEpoch
+  }
+  get ringEpoch(): Epoch {
+    return this.state.ringEpoch
+  }
+  get viewJobs(): ViewJobsState {
+    return this.state.viewJobs ?? NO_VIEW_JOBS
   }
   get move(): Move | null {
     return this.state.move

@@ -1,4 +1,5 @@
 // What the coordinator is made from.
+import type { Consistency } from "../../cql/errors.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import type { Derive, LocalStore } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
@@ -50,6 +51,14 @@ export interface ChangeSink {
   record(mutation: Buffer): Maybe<void>
 }
 
+/** Holds a replica's acknowledgement until synchronous views have the write. */
+export interface ViewWaits {
+  /** False: there is no such view. */
+  readonly isUsed: boolean
+  /** Calls `apply` at once and gives its result once the views have the mutation at `level`. Rejects with ViewTimeoutError. */
+  around(mutation: Buffer, level: Consistency, timeoutMs: number, apply: () => Maybe<boolean>): Maybe<boolean>
+}
+
 export interface CoordinatorDeps {
   readonly changes?: ChangeSink
   readonly self: NodeId
@@ -64,6 +73,7 @@ export interface CoordinatorDeps {
   readonly waiting: WaitingRequests
   /** Derives view obligations; null: no views. */
   readonly derive: Derive | null
+  readonly viewWaits?: ViewWaits
   readonly virtualTables: ReadonlyMap<TableId, VirtualTable>
   readonly timeouts: CoordinatorTimeouts
   readonly reportBug: ReportBug

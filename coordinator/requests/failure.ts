@@ -1,5 +1,5 @@
 // Why a replica could not do what it was asked. Payload of VERB.writeFailed and VERB.readFailed: u16 code.
-import { type RequestError, WriteFailureError } from "../../cql/errors.ts"
+import { type Consistency, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { UnexpectedError, requestErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
@@ -18,12 +18,14 @@ export const FAILURE = {
   corrupt: 0x103,
   /** Too much waits there already: nothing was done, and may be asked again later. */
   overloaded: 0x104,
+  /** The mutation is applied, but too few owners of a synchronous view have answered in time. */
+  viewTimeout: 0x110,
 } as const
 
 /** The code that a client may see. */
 export function clientFailureCode(code: number): number {
   if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.voided) return FAILURE.incompatibleSchema
-  if (code === FAILURE.overloaded) return FAILURE.timeout
+  if (code === FAILURE.overloaded || code === FAILURE.viewTimeout) return FAILURE.timeout
   return code < 0x100 ? code : FAILURE.unknown
 }
 
@@ -45,6 +47,7 @@ export class Refusal extends Error {
 /** What the sender of a request is told of an error. A bug is reported; throws on what ends the process. */
 export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: string): number {
   if (error instanceof Refusal) return error.code
+  if (error instanceof ViewTimeoutError) return FAILURE.viewTimeout
   if (error instanceof MetadataUnavailableError) return FAILURE.incompatibleSchema
   if (isOverload(error)) return FAILURE.overloaded
   const kind = kindOfError(error)
@@ -76,3 +79,10 @@ export function reportUnexpected(error: RequestError | null, reportBug: ReportBu
 
 /** A node refuses a mutation, and always will. */
 export class UndeliverableError extends WriteFailureError {}
+
+/** The base table has the write, and a synchronous view will get it, but has not in time. */
+export class ViewTimeoutError extends WriteTimeoutError {
+  constructor(consistency: Consistency, received: number, required: number) {
+    super(consistency, received, required, "VIEW", 0, "Operation timed out - too few replicas of a synchronous view have acknowledged the write.")
+  }
+}

@@ -46,6 +46,12 @@ import { type TraceSession, Tracing } from "./tracing.ts"
 import { SUSPECT_BYTES, checkDerivedKeys } from "../views/key-limits.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import { chooseRewrite } from "./rewrite-choice.ts"
+import type { Completion } from "../requests/coordinator.ts"
+import type { ViewJobs } from "../view-jobs/view-jobs.ts"
+import { CheckedRead } from "../views/checked-read.ts"
+import type { ViewPressure } from "../views/pressure.ts"
+import { executeViewJob } from "./view-execution.ts"
+import { ViewReads } from "./view-reads.ts"
 
 export interface ExecutorDeps {
   readonly self: NodeId
@@ -53,6 +59,8 @@ export interface ExecutorDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly random: Random
+  readonly viewJobs: ViewJobs
+  readonly viewPressure: ViewPressure
   /** cql/compile.ts. Throws RequestErrors. */
   readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
   readonly reportBug: ReportBug
@@ -92,6 +100,7 @@ export class StatementExecutor implements Executor {
   readonly #timestamps: WriteTimestamps
   readonly #tracing: Tracing
   readonly #batches: BatchWriter
+  readonly #viewReads: ViewReads
   /** Null: nobody logs in. */
   readonly #access: Access | null
   /** Null: nobody keeps a record. */
@@ -120,6 +129,7 @@ export class StatementExecutor implements Executor {
     this.#timestamps = coordinator.timestamps
     this.latencies = new RequestLatencies(clock)
     this.#context = { writer: this.#writer, timestampHigh: 0, timestampLow: 0, nowSeconds: 0 }
+    this.#viewReads = new ViewReads(metadata, clock)
     this.#batches = new BatchWriter(coordinator)
     this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
@@ -320,6 +330,9 @@ export class StatementExecutor implements Executor {
       case "role":
         this.#later(this.#roles(plan, reply), reply, session)
         return
+      case "viewJob":
+        this.#later(executeViewJob(this.#deps.viewJobs, plan, options.values, reply), reply, session)
+        return
       case "truncate":
         this.#later(executeTruncate({ ...this.#deps, access: this.#access }, plan, reply), reply, session)
         return
@@ -353,6 +366,8 @@ export class StatementExecutor implements Executor {
     validateForCas(serialConsistency)
     validateForCasCommit(consistency)
     const { clock, coordinator } = this.#deps
+    const delayMs = this.#deps.viewPressure.admit([request])
+    if (delayMs > 0) await clock.sleep(delayMs)
     const begunMs = clock.monotonicMs()
     const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     const guarded = this.#guardrails?.conditional(request, reply) ?? request
@@ -400,7 +415,7 @@ export class StatementExecutor implements Executor {
       return
     }
     const writeType: WriteType = count === 1 ? "SIMPLE" : "UNLOGGED_BATCH"
-    const run = WriteRun.take(this.#writeRuns, this.latencies, plan, reply, session)
+    const run = this.#writeRun(plan, reply, session)
     coordinator.write(plan.table.keyspace, out.buffer, count, options.consistency, writeType, run, readAt)
   }
 
@@ -413,8 +428,16 @@ export class StatementExecutor implements Executor {
     const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
     if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     if (mutations.length >= this.#suspectBytes) this.#checkSizes(mutations, count)
-    const run = WriteRun.take(this.#writeRuns, this.latencies, plans, reply, session)
+    const run = this.#writeRun(plans, reply, session)
     this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readAt)
+  }
+
+  /** What answers a write, late if views are behind. Throws OverloadedError. */
+  #writeRun(plans: WritePlan | readonly WritePlan[], reply: Reply, session: TraceSession | null): Completion {
+    const { viewPressure } = this.#deps
+    const delayMs = viewPressure.isOn ? viewPressure.admit([plans].flat()) : 0
+    const run = WriteRun.take(this.#writeRuns, this.latencies, plans, reply, session)
+    return delayMs === 0 ? run : viewPressure.delayed(run, delayMs)
   }
 
   /** Only the client can be told: a replica takes whatever another one took. */
@@ -427,9 +450,17 @@ export class StatementExecutor implements Executor {
 
   #read(asked: ReadPlan, options: QueryOptions, reply: Reply, metadataChanged: boolean, session: TraceSession | null): void {
     validateForRead(options.consistency)
+    const { table, checkedAgainst } = asked
+    let nowSeconds = this.#nowSeconds(options)
+    if (table.view !== null) {
+      const built = this.#viewReads.admit(table, options.consistency)
+      if (built !== null) return this.#later(built.then(this.#read.bind(this, asked, ownOptions(options), reply, metadataChanged, session)), reply, null)
+      nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
+    }
     const plan = this.#guardrails?.read(asked, reply) ?? asked
-    if (plan.direct !== null && session === null && this.#readDirect(plan.direct, options, reply, metadataChanged)) return
-    const select = plan.bind(options, this.#nowSeconds(options))
+    const direct = session === null && checkedAgainst === undefined ? plan.direct : null
+    if (direct !== null && this.#readDirect(direct, options, nowSeconds, reply, metadataChanged)) return
+    const select = plan.bind(options, nowSeconds)
     const run = ReadRun.take(this.#readRuns, this.#deps.coordinator, this.latencies)
     run.table = plan.table.id
     run.reply = reply
@@ -439,14 +470,15 @@ export class StatementExecutor implements Executor {
     run.consistency = options.consistency
     run.skipMetadata = options.skipMetadata
     run.metadataChanged = metadataChanged
+    if (checkedAgainst !== undefined) run.checked = new CheckedRead(this.#deps.coordinator, checkedAgainst)
     run.run()
   }
 
   /** The short way: rows go from the store into the answer. False: nothing was answered. */
-  #readDirect(select: DirectSelect, options: QueryOptions, reply: Reply, metadataChanged: boolean): boolean {
+  #readDirect(select: DirectSelect, options: QueryOptions, nowSeconds: number, reply: Reply, metadataChanged: boolean): boolean {
     const { coordinator } = this.#deps
     const begunMs = this.latencies.begin()
-    if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, this.#nowSeconds(options))) return false
+    if (!coordinator.mayReadDirect(select.table.keyspace, options.consistency) || !select.bind(options, nowSeconds)) return false
     const out = reply.beginRows(select.metadata, options.skipMetadata, metadataChanged)
     let pagingState: Buffer | null
     try {

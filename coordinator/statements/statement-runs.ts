@@ -11,6 +11,7 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
 import type { TraceSession } from "./tracing.ts"
+import type { CheckedRead } from "../views/checked-read.ts"
 
 const MAX_POOLED = 4096
 /** An aggregate over a whole table is a loop of thousands of reads. */
@@ -67,6 +68,8 @@ export class ReadRun implements Completion {
   warnings: readonly string[] = []
   session: TraceSession | null = null
   consistency: Consistency = 1
+  /** Of a SELECT WITH CHECK: reads in the place of the coordinator. */
+  checked: CheckedRead | null = null
   skipMetadata = false
   metadataChanged = false
   #isStarting = false
@@ -130,12 +133,13 @@ export class ReadRun implements Completion {
 
   #read(command: ReadCommand, select: Select): void {
     const coordinator = this.#coordinator
+    const reader = this.checked ?? coordinator
     if (this.session === null) {
-      coordinator.read(command, this.consistency, select, this)
+      reader.read(command, this.consistency, select, this)
       return
     }
     // Commands after the first begin when an answer has come.
-    coordinator.tracing.run(this.session, () => coordinator.read(command, this.consistency, select, this))
+    coordinator.tracing.run(this.session, () => reader.read(command, this.consistency, select, this))
   }
 
   /** A serial read is of one partition, in however many commands. */
@@ -167,6 +171,7 @@ export class ReadRun implements Completion {
     const { skipMetadata, metadataChanged, session } = this
     // It may fail yet: the last functions of aggregates run here.
     const { metadata, count, rows, pagingState, warnings } = select.result()
+    if (this.checked !== null && this.checked.warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...this.checked.warnings]
     this.#release()
     if (warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     session?.finish()
@@ -186,6 +191,7 @@ export class ReadRun implements Completion {
     this.#isScan = false
     this.holdsPart = false
     this.#serialKey = null
+    this.checked = null
     this.reply = null
     this.select = null
     this.session = null

@@ -6,23 +6,29 @@
 //    (build-agreement.ts); if not, this node walks it too.
 // 3. Then the view is built here, and the metadata log says so.
 //
-// What it does not do: resume. A build that a restart interrupted begins again.
+// Every few seconds the walk waits until all that it has owed is discharged, and notes its place: a restart goes on from there, unless
+// the view or the owners of ranges have changed. Pause and rate are those of the job `build-ID` (job-pace.ts).
 import type { LocalStore, RowView } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
-import { unwrap } from "../../data/token.ts"
-import type { TokenRange } from "../../data/topology.ts"
+import { fractionWalked, restOf, unwrap } from "../../data/token.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import { keysToNotify } from "../../data/view-entry.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
-import { NO_PACE, type Pace } from "../requests/backlog-pace.ts"
+import { jobId } from "../cluster/view-jobs.ts"
+import type { Pace } from "../requests/backlog-pace.ts"
 import { allReplicasTell } from "./base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
+import { CHECKPOINT_MS, type CheckpointFile, Checkpoints } from "./checkpoints.ts"
+import { JobPace, type JobProgress } from "./job-pace.ts"
 import type { Outbox } from "./outbox.ts"
 import { walkRows } from "./row-walk.ts"
+import { allViews, baseTableOf, isUnchanged } from "./view-state.ts"
 
 /** The walk waits while more obligations than this are open: few enough that an owner takes them from one read of the row. */
 const MAX_OPEN = 750
@@ -35,6 +41,7 @@ export interface ViewBuilderOptions {
   readonly outbox: Outbox
   readonly agreement: BuildAgreement
   readonly clock: Clock
+  readonly file: CheckpointFile
   readonly log: (line: string) => void
 }
 
@@ -44,7 +51,18 @@ interface OwnedRange {
   readonly first: number
 }
 
+interface BuildCheckpoint {
+  /** Of the metadata that the ranges were worked out from. */
+  readonly epoch: number
+  /** Among the ranges, in the order in which they are built. */
+  readonly index: number
+  readonly token: Token
+}
+
 export class ViewBuilder {
+  readonly #checkpoints: Checkpoints<BuildCheckpoint>
+  /** Of the builds that are running, by job id. */
+  readonly #paces = new Map<string, JobPace>()
   readonly #options: ViewBuilderOptions
   readonly #watch: BuildWatch
   #stopped = false
@@ -52,6 +70,7 @@ export class ViewBuilder {
   constructor(options: ViewBuilderOptions) {
     this.#options = options
     const { self, metadata } = options
+    this.#checkpoints = new Checkpoints(options.file, options.log)
     this.#watch = new BuildWatch({ self, metadata, builds: viewsOf, run: (table) => this.#run(table) })
   }
 
@@ -64,47 +83,81 @@ export class ViewBuilder {
     this.#watch.stop()
   }
 
+  /** By job id. */
+  progress(): Record<string, JobProgress> {
+    return Object.fromEntries([...this.#paces].map(([id, pace]) => [id, pace.progress]))
+  }
+
   async #run(view: number): Promise<void> {
-    while (!this.#stopped) {
+    const { self, metadata, clock, log } = this.#options
+    const id = jobId("build", view)
+    const pace = new JobPace(id, this.#options)
+    this.#paces.set(id, pace)
+    while (this.#isWanted(view) && metadata.current().viewBuilds.get(view)?.get(self) !== "SUCCESS") {
       try {
-        if (await this.#build(view)) await this.#report(view, "SUCCESS")
-        break
+        if (await this.#build(view, pace)) await this.#report(view, "SUCCESS")
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
-        this.#options.log(`View build interrupted, begins again: ${String(error)}`)
-        await this.#options.clock.sleep(RETRY_MS)
+        log(`View build interrupted, is tried again: ${String(error)}`)
+        await clock.sleep(RETRY_MS)
       }
     }
+    this.#paces.delete(id)
+    if (!this.#stopped) this.#checkpoints.keepOnly((job) => job !== id)
+    this.#options.agreement.forget(view)
     this.#watch.forget(view)
+  }
+
+  #isWanted(id: TableId): boolean {
+    const view = this.#options.metadata.current().schema.tableById(id)
+    return !this.#stopped && view !== null && !maintenanceOf(view).isDeferred
   }
 
   async #report(view: number, status: "STARTED" | "SUCCESS"): Promise<void> {
     await this.#options.metadata.propose({ kind: "viewBuild", view, node: this.#options.self, status })
   }
 
-  /** False when the view is dropped, or this node stopped, meanwhile. */
-  async #build(viewId: number): Promise<boolean> {
-    const { metadata, agreement, log } = this.#options
-    const goesOn = (): boolean => !this.#stopped && metadata.current().schema.tableById(viewId) !== null
-    const view = metadata.current().schema.tableById(viewId)
-    const base = view?.view === null || view?.view === undefined ? null : metadata.current().schema.tableById(view.view.baseTable)
-    if (view === null || base === null) return false
-    log(`Starting new view build of ${view.keyspace}.${view.name}`)
+  /** False when the view is dropped or deferred, or this node stopped, meanwhile. REQUIRES: it is wanted. */
+  async #build(viewId: number, pace: JobPace): Promise<boolean> {
+    const { self, metadata, agreement, clock, log } = this.#options
+    // Once told to stop it stays so: a range has been left unfinished.
+    let isWhole = true
+    const goesOn = (): boolean => (isWhole &&= this.#isWanted(viewId))
+    // This node has joined since. Its rows are newer than the view's, which get to it by the move.
+    if (metadata.current().viewJobs.refreshed[viewId] !== undefined) return true
     await this.#report(viewId, "STARTED")
-    const ranges = this.#ownedRanges(base)
-    let rows = 0
-    for (const { range, first } of ranges) {
-      if (first !== this.#options.self) continue
-      rows += await this.#buildRange(base, view, range, goesOn)
+    const snapshot = metadata.current()
+    const view = snapshot.schema.tableById(viewId)
+    const base = view === null ? null : baseTableOf(snapshot, view)
+    if (view === null || base === null) return false
+    const id = jobId("build", viewId)
+    const saved = this.#checkpoints.get(id)
+    const from = saved !== undefined && isUnchanged(snapshot, base, saved.epoch) ? saved : null
+    log(`${from === null ? "Starting new" : "Resuming"} view build of ${view.keyspace}.${view.name}`)
+    const owned = this.#ownedRanges(base)
+    const ranges = owned.map(({ range }) => range)
+    let [rows, savedMs] = [0, clock.monotonicMs()]
+    for (const [index, { range, first }] of owned.entries()) {
+      const left = from === null || index > from.index ? range : index === from.index ? restOf(range, from.token) : null
+      const step = async (work: OpenWork, newRows: number): Promise<boolean> => {
+        const token = work.token ?? range.start
+        pace.reached(fractionWalked(ranges, index, token))
+        if (clock.monotonicMs() - savedMs >= CHECKPOINT_MS) {
+          await work.below(0)
+          await this.#checkpoints.set(id, { epoch: snapshot.epoch, index, token })
+          savedMs = clock.monotonicMs()
+        }
+        return pace.rest(newRows, goesOn)
+      }
+      if (left !== null) {
+        pace.reached(fractionWalked(ranges, index, left.start))
+        if (!(await pace.rest(0, goesOn))) return false
+        const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, goesOn))
+        if (!isBuilt && goesOn()) rows += await this.#buildRange(base, view, left, step)
+      }
       if (!goesOn()) return false
-      agreement.built(viewId, range)
+      if (first === self) agreement.built(viewId, range)
     }
-    for (const { range, first } of ranges) {
-      if (first === this.#options.self || (await agreement.hasBuilt(first, viewId, base, range, goesOn))) continue
-      if (!goesOn()) return false
-      rows += await this.#buildRange(base, view, range, goesOn)
-    }
-    if (!goesOn()) return false
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
     return true
   }
@@ -115,25 +168,30 @@ export class ViewBuilder {
     if (base === null) return false
     // Once told to stop it stays so: a part has been left unfinished.
     let isWhole = true
-    const parts = this.#ownedRanges(base).flatMap(({ range }) => unwrap(range)).flatMap((range) => partsWithin(range, buckets))
-    for (const part of parts) if (isWhole) await this.#buildRange(base, view, part, () => (isWhole &&= goesOn()), pace)
+    const parts = this.#ownedRanges(base).flatMap(({ range }) => partsWithin(range, buckets))
+    const step = async (_: OpenWork, rows: number): Promise<boolean> => {
+      await pace.take(rows)
+      return (isWhole &&= goesOn())
+    }
+    for (const part of parts) if (isWhole) await this.#buildRange(base, view, part, step)
     return isWhole
   }
 
-  /** Resolves with the number of rows once all obligations of the range are discharged. */
-  async #buildRange(base: TableSchema, view: TableSchema, range: TokenRange, goesOn: () => boolean, pace = NO_PACE): Promise<number> {
+  /** Resolves with the number of rows once all obligations of the range are discharged. `step`: after some more rows; false stops. */
+  async #buildRange(base: TableSchema, view: TableSchema, range: TokenRange, step: (work: OpenWork, rows: number) => Promise<boolean>): Promise<number> {
     const work = new OpenWork(base, view, this.#options.outbox)
     let paid = 0
     const pause = async (): Promise<boolean> => {
-      await pace.take(work.rows - paid)
-      paid = work.rows
       await work.below(MAX_OPEN)
-      return goesOn()
+      const rows = work.rows - paid
+      paid = work.rows
+      return step(work, rows)
     }
     if (await walkRows(this.#options.store(), base, range, (row) => work.add(row), pause)) await work.below(0)
     return work.rows
   }
 
+  /** First those that this node builds itself. None wraps around. */
   #ownedRanges(base: TableSchema): OwnedRange[] {
     const owned: OwnedRange[] = []
     const snapshot = this.#options.metadata.current()
@@ -141,14 +199,17 @@ export class ViewBuilder {
       const tellers = allReplicasTell(snapshot, base.keyspace) ? placement.write : placement.read
       if (!tellers.includes(this.#options.self)) continue
       const range = { start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }
-      owned.push({ range, first: placement.read[0] ?? this.#options.self })
+      for (const part of unwrap(range)) owned.push({ range: part, first: placement.read[0] ?? this.#options.self })
     }
-    return owned
+    const isOwn = ({ first }: OwnedRange): boolean => first === this.#options.self
+    return [...owned.filter(isOwn), ...owned.filter((each) => !isOwn(each))]
   }
 }
 
 /** The obligations of one walk that are not discharged yet. */
 class OpenWork {
+  /** Of the last row. */
+  token: Token | null = null
   rows = 0
   readonly #base: TableSchema
   readonly #view: TableSchema
@@ -165,6 +226,7 @@ class OpenWork {
 
   add(state: RowView): void {
     this.rows++
+    this.token = { high: state.token.high, low: state.token.low }
     const { key, row } = state
     for (const viewKey of keysToNotify(this.#base, this.#view, null, state, state)) {
       this.#open++
@@ -191,5 +253,5 @@ class OpenWork {
 }
 
 function viewsOf(snapshot: Snapshot): TableId[] {
-  return [...snapshot.schema.keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ kind }) => kind === "view").map(({ id }) => id)
+  return allViews(snapshot).filter((view) => !maintenanceOf(view).isDeferred).map(({ id }) => id)
 }

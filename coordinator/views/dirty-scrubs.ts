@@ -8,7 +8,6 @@ import type { Epoch, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import { ownersOf } from "../cluster/range-ownership.ts"
 import { type Buckets, bucketsText } from "../cluster/ring-buckets.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
@@ -124,10 +123,8 @@ export class DirtyScrubs {
       await clock.sleep(ASK_EVERY_MS)
       await entries.replaceHeld()
     }
-    // Other nodes have mended what this one found missing there.
-    const owners = counts.mended === 0 ? [] : ownersOf(snapshot, view.keyspace)
-    const synced = await Promise.all(owners.map((node) => this.#options.messages.ask(node, QUESTION.sync, Buffer.alloc(0), ASK_TIMEOUT_MS)))
+    if (counts.mended > 0) await this.#options.messages.ask(self, QUESTION.sync, Buffer.alloc(0), ASK_TIMEOUT_MS)
     // An entry that was held (F3) may have been let go instead of replaced: only the next pass can tell.
-    return counts.unsure + counts.held === 0 && !synced.includes(null)
+    return counts.unsure + counts.held === 0
   }
 }

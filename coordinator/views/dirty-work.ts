@@ -5,6 +5,7 @@
 //
 // What fails is tried again after a pause that doubles: a row that never stops changing must not keep the cluster scrubbing.
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
@@ -63,7 +64,7 @@ export class DirtyWork {
     const snapshot = metadata.current()
     const since = new Map<TableId, number>()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
-      for (const { id, kind } of tables.values()) if (kind === "view") since.set(id, snapshot.placement(name, 0, 0).since)
+      for (const { immediateViews } of tables.values()) for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
     }
     // If the file is not written, the next start finds the older owners in it and marks again.
     views.dirty.ownersAre(since).catch((error: unknown) => this.#failed(error))
@@ -90,7 +91,7 @@ export class DirtyWork {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
-    if (this.#timer === null || view === null || scrubObstacle(snapshot, [view]) !== null) return null
+    if (this.#timer === null || view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null) return null
     return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
   }
 

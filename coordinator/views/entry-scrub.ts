@@ -15,6 +15,7 @@ import type { Row } from "../../data/row.ts"
 import { decodeClustering, decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { ColumnId, TableId, TableSchema } from "../../data/schema.ts"
 import { projectEntry } from "../../data/view-entry.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import { VIEW_PURGE_AFTER_SECONDS } from "../../data/view-message-age.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
@@ -23,6 +24,7 @@ import type { VoidedTables } from "../cluster/voided-tables.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import { readOneRow } from "./read-row.ts"
 import { judgeEntry } from "./scrub-verdict.ts"
+import { isUnchanged } from "./view-state.ts"
 
 /** More are left for the next pass. */
 const MAX_HELD = 10_000
@@ -81,7 +83,13 @@ export class EntryScrub {
 
   /** What died before may be purged at any replica. */
   purgeableBefore(base: TableSchema): number {
-    return this.#options.rows.nowSeconds - base.options.gcGraceSeconds + PURGE_SLACK_SECONDS
+    const { rows, metadata } = this.#options
+    let before = rows.nowSeconds - base.options.gcGraceSeconds + PURGE_SLACK_SECONDS
+    // A view will be read as of the start of its refresh: what was alive then counts.
+    for (const { view, refresh } of metadata.current().viewJobs.jobs) {
+      if (refresh !== undefined && base.views.some(({ id }) => id === view)) before = Math.min(before, refresh.atSeconds)
+    }
+    return before
   }
 
   /** Rejects with RequestErrors of reads. */
@@ -109,7 +117,7 @@ export class EntryScrub {
     const wanted = await this.#wanted(place, base)
     const verdict = judgeEntry(view, entry, wanted, this.purgeableBefore(base))
     if (verdict === "right") return { outcome: "right", entry, wanted }
-    if (!this.#isStill(epoch) || !watch.isUntouched) return UNSURE
+    if (!this.#isStill(view.id, epoch) || !watch.isUntouched) return UNSURE
     if (!mends) return { outcome: "wrong", entry, wanted }
     if (verdict === "ahead") return { outcome: "held", entry, wanted }
     assert(wanted !== null, "an entry is behind something")
@@ -147,7 +155,7 @@ export class EntryScrub {
       const replacement = await this.#replacementOf(held)
       if (replacement !== null) rows.push(replacement)
     }
-    if (rows.length > 0 && this.#isStill(epoch)) await this.#scrub.replace(view, rows)
+    if (rows.length > 0 && this.#isStill(view, epoch)) await this.#scrub.replace(view, rows)
     for (const held of all) this.#letGo(nameOf(held.place), held)
   }
 
@@ -168,7 +176,9 @@ export class EntryScrub {
   /** The entry that the base row makes at this place; null: nobody has a trace of the row. */
   async #wanted(place: EntryPlace, base: TableSchema): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(base, place)
-    const row = await this.#options.rows.agreed(base, key, clustering)
+    // Where no replica tells the view anything, none need have held the row: the next refresh masks it, and busy rows get refreshed too.
+    const { rows } = this.#options
+    const row = await (isImmediate(place.view) ? rows.agreed(base, key, clustering) : rows.merged(base, key, clustering))
     return row === null ? null : projectEntry(base, place.view, row, viewKeyOf(place))
   }
 
@@ -184,8 +194,10 @@ export class EntryScrub {
     return base
   }
 
-  #isStill(epoch: number): boolean {
-    return this.#options.metadata.current().epoch === epoch && this.#options.voided.epoch === 0
+  #isStill(id: TableId, epoch: number): boolean {
+    const snapshot = this.#options.metadata.current()
+    const view = snapshot.schema.tableById(id)
+    return view !== null && isUnchanged(snapshot, this.baseOf(view), epoch) && this.#options.voided.epoch === 0
   }
 
   #hold(held: Held): boolean {

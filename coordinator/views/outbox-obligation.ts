@@ -44,11 +44,30 @@ export class Obligation {
   /** The view builder's, who waits for its end. */
   onDone: (() => void) | null = null
   #state: State = STATE.unresolved
+  readonly #firstVersion: number
+  /** By owner, the newest earlier version that it has acknowledged: a row that changes all the time is never discharged, and yet told. */
+  #earlier: Map<number, number> | null = null
 
   constructor(name: string, bytes: Buffer, version: number) {
     this.name = name
     this.bytes = bytes
     this.version = version
+    this.#firstVersion = version
+  }
+
+  /** The newest version that the target is known to have; 0: none. */
+  versionAt(target: number): number {
+    const isAcknowledged = this.#state === STATE.owed && this.owners.includes(target) && !this.missing.includes(target)
+    return isAcknowledged || this.#state === STATE.discharged ? this.version : (this.#earlier?.get(target) ?? 0)
+  }
+  /** Every owner has all versions below this one. */
+  get oldestUntold(): number {
+    if (this.#earlier === null) return this.#firstVersion
+    return Math.max(this.#firstVersion, 1 + Math.min(...this.owners.map((owner) => this.versionAt(owner))))
+  }
+  /** The target has acknowledged a version that is not the newest: that discharges nothing. */
+  noteEarlier(target: number, version: number): void {
+    if (version > (this.#earlier?.get(target) ?? 0)) (this.#earlier ??= new Map()).set(target, version)
   }
 
   get isUnresolved(): boolean {
@@ -70,6 +89,7 @@ export class Obligation {
   /** A newer record: all owners must hear of the row again. */
   renew(bytes: Buffer, version: number): void {
     assert(this.isOpen, "an obligation that ended is not renewed: there is a new one")
+    if (this.#state === STATE.owed) for (const owner of this.owners) if (!this.missing.includes(owner)) this.noteEarlier(owner, this.version)
     this.bytes = bytes
     this.version = version
     this.missing = NOBODY

@@ -37,6 +37,7 @@ import { Obligation } from "./outbox-obligation.ts"
 import { RESEND_AFTER_MS } from "./outbox-batch.ts"
 import { type Delivery, OutboxSender } from "./outbox-sender.ts"
 import { TargetQueue } from "./target-queue.ts"
+import { VersionTimes } from "./version-times.ts"
 
 /** An answer that comes later than this does not count: receivers refuse what is so old (VIEW_MESSAGE_MAX_AGE_MS). */
 const FORGET_AFTER_MS = 90_000
@@ -69,6 +70,7 @@ export interface OutboxOptions {
 type BuiltObligation = Pick<ObligationFields, "base" | "view" | "key" | "clustering" | "viewKey">
 
 export class Outbox {
+  readonly times = new VersionTimes()
   readonly #options: OutboxOptions
   readonly #sender: OutboxSender
   readonly #byName = new Map<string, Obligation>()
@@ -102,11 +104,20 @@ export class Outbox {
     return this.#byName.size
   }
 
-  /** Obligations in memory by view; for people, since it looks at each. */
-  keptByView(): Map<TableId, number> {
-    const counts = new Map<TableId, number>()
-    for (const { bytes } of this.#byName.values()) counts.set(viewOf(bytes), (counts.get(viewOf(bytes)) ?? 0) + 1)
-    return counts
+  /** Those in memory. */
+  get obligations(): Iterable<Obligation> {
+    return this.#byName.values()
+  }
+
+  /** Every record that is taken gets the next version, from 1 at each start. */
+  get lastVersion(): number {
+    return this.#lastVersion
+  }
+
+  /** What the slowest owner that is up has still to take. */
+  get pressing(): number {
+    const queued = [...this.#queues.values()].filter(({ target }) => this.#isUp(target)).map(({ length, inFlight }) => length + inFlight)
+    return Math.max(0, ...queued) + this.#ready.length - this.#firstReady + this.#overflow.untold
   }
 
   /** Tokens of the base table's partitions with rows about which something is owed (F2); "all" when they are not known, or too many to list. */
@@ -118,6 +129,7 @@ export class Outbox {
   }
 
   start(): void {
+    this.times.note(this.#lastVersion, this.#options.clock.monotonicMs(), this.#overflow.size > 0)
     this.#timer = this.#options.clock.after(SWEEP_INTERVAL_MS, () => {
       this.#sweep()
       if (!this.#stopped) this.start()
@@ -130,8 +142,8 @@ export class Outbox {
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
-  /** An obligation of a log record; `bytes` is kept. Throws CorruptionError. */
-  add(bytes: Uint8Array, position: LogPosition, trace: Trace | null = null): void {
+  /** An obligation of a log record; `bytes` is kept. Null: there was no room, and it is in the log alone. Throws CorruptionError. */
+  add(bytes: Uint8Array, position: LogPosition, trace: Trace | null = null): Obligation | null {
     const own = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     checkObligation(own)
     const name = nameOf(own)
@@ -141,7 +153,9 @@ export class Outbox {
       const obligation = this.#upsert(name, own)
       this.#holds.keep(obligation, position)
       if (trace !== null) this.#trace(obligation, trace)
+      return obligation
     }
+    return null
   }
 
   /** One that is told together with a newer one ends there. */
@@ -162,6 +176,7 @@ export class Outbox {
     checkObligation(own)
     const name = nameOf(own)
     if (!this.#byName.has(name)) this.#holds.keep(this.#upsert(name, own), position)
+    this.times.readBack(this.#lastVersion)
   }
 
   #makeUseOfRoom(): void {
@@ -199,7 +214,7 @@ export class Outbox {
     }
   }
 
-  /** An obligation of the view builder: in memory only, since an unfinished build starts again. `onDone` when it is discharged. */
+  /** An obligation of the view builder: in memory only, since an unfinished build goes on from before it. `onDone` when it is discharged. */
   addBuilt(fields: BuiltObligation, onDone: () => void): void {
     const view = this.#options.current().schema.tableById(fields.view)
     if (view === null) {
@@ -222,6 +237,7 @@ export class Outbox {
     const { obligations, versions } = batch
     for (let index = 0; index < obligations.length; index++) {
       const obligation = obligations[index] as Obligation
+      if (obligation.version !== versions[index] && !refused.includes(index)) obligation.noteEarlier(target, versions[index] as number)
       // An answer to an older entry says nothing of what the row is now.
       if (!obligation.isOwedTo(target, versions[index])) continue
       if (refused.length > 0 && refused.includes(index)) queue.waitLonger(obligation)

@@ -33,6 +33,7 @@ export interface Backlog {
 interface Passed {
   readonly hold: SegmentHold
   count: number
+  untoldCount: number
   isUntold: boolean
   /** Whom its parked ones wait for. */
   readonly targets: Set<number>
@@ -56,9 +57,18 @@ export class Overflow {
     return this.#count
   }
 
+  /** Of these, those for which there was no room; without the segment that is being read. */
+  get untold(): number {
+    let count = 0
+    for (const passed of this.#segments.values()) count += passed.untoldCount
+    return count
+  }
+
   /** There was no room for an obligation of this segment. */
   pass(segment: number): void {
-    this.#at(segment).isUntold = true
+    const passed = this.#at(segment)
+    passed.isUntold = true
+    passed.untoldCount++
   }
 
   /** An obligation of this segment is owed to nobody but these, who are down. */
@@ -147,7 +157,7 @@ export class Overflow {
   #at(segment: number): Passed {
     let passed = this.#segments.get(segment)
     if (passed === undefined) {
-      passed = { hold: this.#store().hold({ segment, offset: 0 }), count: 0, isUntold: false, targets: new Set() }
+      passed = { hold: this.#store().hold({ segment, offset: 0 }), count: 0, untoldCount: 0, isUntold: false, targets: new Set() }
       this.#segments.set(segment, passed)
     }
     passed.count++
@@ -162,6 +172,7 @@ export class Overflow {
       return
     }
     again.count += passed.count
+    again.untoldCount += passed.untoldCount
     again.isUntold = again.isUntold || passed.isUntold
     for (const target of passed.targets) again.targets.add(target)
     passed.hold.release()

@@ -7,8 +7,10 @@
 // VERB.scrubAnswer, to the same request id: the answer's payload.
 //
 //   sync      nothing                                    nothing, once all that the node has applied so far is on its disk
-//   compare   u8 mends, u16 entries, mutations ×entries  JSON: ScrubCounts. The entries that base rows make: is there what they say?
-//   pass      JSON: PassQuestion                         JSON: PassState
+//   compare   u8 flags (scrub-walk.ts), mutations        JSON: ScrubCounts. The entries that base rows make: is there what they say?
+//   owes      nothing                                    u8: whether the node owes any view anything
+//   report, findings, written: JSON                      JSON: see view-jobs/view-jobs.ts
+//   pressure  f32 level of the sender (pressure.ts)      nothing
 //   dirty     JSON: see dirty-scrubs.ts                  "open", "done" or "failed"
 //
 // An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not answered.
@@ -18,7 +20,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 
-export const QUESTION = { sync: 1, compare: 2, pass: 3, dirty: 9 } as const
+export const QUESTION = { sync: 1, compare: 2, owes: 4, report: 5, findings: 6, written: 7, pressure: 8, dirty: 9 } as const
 export type Question = (typeof QUESTION)[keyof typeof QUESTION]
 
 export interface ScrubAnswer {

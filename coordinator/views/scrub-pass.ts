@@ -3,7 +3,7 @@
 // It goes range by range, in an order that the metadata gives, so that a place in it can be remembered and gone on from. While ranges
 // move to other nodes, or a view is being built, nobody can say what is right: then there is no pass.
 import type { TableSchema } from "../../data/schema.ts"
-import { compareTokens, unwrap } from "../../data/token.ts"
+import { compareTokens, restOf, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
@@ -57,20 +57,10 @@ export async function scrubShare(self: number, snapshot: Snapshot, base: TableSc
 }
 
 /** Ascending; none wraps around. */
-function rangesOf(snapshot: Snapshot, keyspace: string, isOurs: (owners: readonly number[]) => boolean): TokenRange[] {
+export function rangesOf(snapshot: Snapshot, keyspace: string, isOurs: (owners: readonly number[]) => boolean): TokenRange[] {
   return snapshot
     .ranges(keyspace)
     .filter(({ placement }) => isOurs(placement.read))
     .flatMap(({ startHigh, startLow, endHigh, endLow }) => unwrap({ start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }))
     .toSorted((a, b) => compareTokens(a.start, b.start))
-}
-
-/** What lies behind the token, with the partition there once more; null: nothing. */
-function restOf(range: TokenRange, token: Token): TokenRange | null {
-  if (compareTokens(token, range.start) <= 0) return range
-  return compareTokens(token, range.end) > 0 ? null : { start: before(token), end: range.end }
-}
-
-function before({ high, low }: Token): Token {
-  return low > 0 ? { high, low: low - 1 } : { high: high - 1, low: 0xffffffff }
 }

@@ -16,10 +16,9 @@ import type { TableSchema } from "../../data/schema.ts"
 import { isWitnessed, mergeEntries } from "../../data/view-entry.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import type { Buffer } from "../../runtime/pure.ts"
+import type { Mismatch } from "../cluster/view-jobs.ts"
 
 export type Verdict = "right" | "behind" | "ahead"
-/** `hiding`: nothing is to be seen, and would not be if something were written. */
-export type Mismatch = "missing" | "ghost" | "stale" | "hiding"
 
 /** Null: there is none. `purgeable`: what died before this second may be purged anywhere. REQUIRES: merged entries of one key. */
 export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {

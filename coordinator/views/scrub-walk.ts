@@ -16,24 +16,28 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { keysToNotify, projectEntry } from "../../data/view-entry.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { type Buckets, bucketOf } from "../cluster/ring-buckets.ts"
+import type { Mismatch } from "../cluster/view-jobs.ts"
 import type { AgreedRows } from "./agreed-row.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
 import { type Checked, type EntryPlace, type EntryScrub, baseKeyOf, mutationOf, viewKeyOf } from "./entry-scrub.ts"
 import { RowViewSink } from "./row-walk.ts"
-import { findingText } from "./scrub-finding.ts"
+import { findingText, mismatchIn } from "./scrub-finding.ts"
 import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
-import { type Mismatch, judgeEntry, mismatchOf } from "./scrub-verdict.ts"
+import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
-const ROWS_PER_PAGE = 100
+export const ROWS_PER_PAGE = 100
 const AT_ONCE = 8
-/** Of entries that differ and are not mended: what is under way gets so many chances to arrive. */
-const LOOKS = 4
-const LOOK_AGAIN_MS = 1000
-const COMPARE_TIMEOUT_MS = 120_000
-const MAX_FINDINGS = 10_000
+/** Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to arrive. */
+const LOOKS_MS = [100, 500, 2000]
+const OWES_TIMEOUT_MS = 1000
+/** Flags of QUESTION.compare. */
+const COMPARE = { mends: 1, onlyAbsent: 2 } as const
+const COMPARE_TIMEOUT_MS = 30_000
+export const MAX_FINDINGS = 10_000
 
 /** What was found. */
 export interface ScrubCounts {
@@ -76,20 +80,32 @@ export interface WalkOrder {
   readonly counts: ScrubCounts
   /** Entries of base rows outside of these buckets are passed over. */
   readonly within: Buckets
+  /** False: the entry is passed over. */
+  readonly wants?: (place: EntryPlace) => boolean
+  /** `ghosts`: nothing else is looked for. `absent`: owners pass over the entries that they have, since they walk these themselves. */
+  readonly only?: "ghosts" | "absent"
+  /** Base rows read at once. */
+  readonly concurrency?: number | undefined
   /** After each page, with the place reached: waits, and says whether to go on. */
-  page(reached: Token): Promise<boolean>
+  page(reached: Token, rows: number): Promise<boolean>
 }
 
-interface FoundEntry extends EntryPlace {
+export interface FoundEntry extends EntryPlace {
   readonly entry: Row
 }
 
 export class ScrubWalk {
   readonly #options: ScrubWalkOptions
+  readonly #found = new Map<TableId, Record<Mismatch, number>>()
 
   constructor(options: ScrubWalkOptions) {
     this.#options = options
     options.messages.answer(QUESTION.compare, async (payload) => Buffer.from(JSON.stringify(await this.#compare(payload))))
+  }
+
+  /** Wrong entries of an immediate view that were mended or held here since the start. */
+  foundIn(view: TableId): Record<Mismatch, number> {
+    return this.#found.get(view) ?? noCounts().mismatches
   }
 
   /** Entries of the range that lie here. False: told to stop. */
@@ -99,9 +115,9 @@ export class ScrubWalk {
     try {
       for (;;) {
         found.entries = []
-        const isMore = await cursor.next(ROWS_PER_PAGE, found)
-        await atOnce(found.entries, (entry) => this.#look(entry, order))
-        if (!(await order.page(found.token ?? range.end))) return false
+        const isMore = await cursor.next(Math.max(ROWS_PER_PAGE, order.concurrency ?? 0), found)
+        await this.#settle(await filterAtOnce(found.entries, order.concurrency, (entry) => this.#isSuspect(entry, order)), order)
+        if (!(await order.page(found.token ?? range.end, found.entries.length))) return false
         if (!isMore) return true
       }
     } finally {
@@ -109,37 +125,67 @@ export class ScrubWalk {
     }
   }
 
-  async #look(found: FoundEntry, order: WalkOrder): Promise<void> {
+  async #isSuspect(found: FoundEntry, order: WalkOrder): Promise<boolean> {
     const { entries, rows } = this.#options
     const { view, entry } = found
     const base = entries.baseOf(view)
     const { key, clustering } = baseKeyOf(base, found)
-    if ((order.within & bucketOf(tokenOf(key).high)) === 0n) return
+    if ((order.within & bucketOf(tokenOf(key).high)) === 0n || order.wants?.(found) === false) return false
+    order.counts.checked++
     const row = await rows.merged(base, key, clustering)
     const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(found))
-    await this.#settle(found, judgeEntry(view, entry, wanted, entries.purgeableBefore(base)) === "right", order)
+    const purgeable = entries.purgeableBefore(base)
+    if (judgeEntry(view, entry, wanted, purgeable) === "right") return false
+    return order.only !== "ghosts" || mismatchOf(view, entry, wanted, purgeable) === "ghost"
   }
 
-  async #settle(place: EntryPlace, isRight: boolean, { mends, counts }: Pick<WalkOrder, "mends" | "counts">): Promise<void> {
-    counts.checked++
-    if (isRight) return
+  /** The careful look, again and again for those entries that a message under way may explain. */
+  async #settle(suspects: readonly EntryPlace[], order: Pick<WalkOrder, "mends" | "counts" | "concurrency">): Promise<void> {
+    const { entries, sleep } = this.#options
+    const earlier = new Map<EntryPlace, string>()
+    let isDelivered = false
+    for (let [look, open] = [0, suspects]; open.length > 0; look++) {
+      const pauseMs = LOOKS_MS[look]
+      open = await filterAtOnce(open, order.concurrency, async (place) => {
+        const checked = await entries.check(place, order.mends)
+        const { outcome } = checked
+        if (outcome === "right") return false
+        const finding = outcome === "unsure" ? "" : this.#findingOf(place, checked)
+        const isAsBefore = earlier.get(place) === finding
+        earlier.set(place, finding)
+        // The same difference before and after a moment at which nobody owed anything is none that a message will end.
+        const isCertain = outcome === "wrong" ? isAsBefore && (isDelivered || pauseMs === undefined) : outcome !== "unsure"
+        if (isCertain) this.#count(place, outcome, finding, order.counts)
+        else if (pauseMs === undefined) order.counts.unsure++
+        return !isCertain
+      })
+      if (open.length === 0 || pauseMs === undefined) return
+      isDelivered = !order.mends && (await this.#isAllDelivered())
+      if (!isDelivered || look > 0) await sleep(pauseMs)
+    }
+  }
+
+  #findingOf(place: EntryPlace, checked: Checked): string {
     const { entries, self, current } = this.#options
-    let checked: Checked = await entries.check(place, mends)
-    for (let look = 1; look < LOOKS && (checked.outcome === "wrong" || checked.outcome === "unsure"); look++) {
-      await this.#options.sleep(LOOK_AGAIN_MS)
-      checked = await entries.check(place, mends)
-    }
-    const { outcome } = checked
-    if (outcome === "right") return
-    if (outcome === "unsure") {
-      counts.unsure++
-      return
-    }
+    const mismatch = mismatchOf(place.view, checked.entry, checked.wanted, entries.purgeableBefore(entries.baseOf(place.view)))
+    return findingText(place, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? "")
+  }
+
+  #count({ view }: EntryPlace, outcome: Checked["outcome"], finding: string, counts: ScrubCounts): void {
+    const mismatch = mismatchIn(finding)
     if (outcome === "mended") counts.mended++
     else if (outcome === "held") counts.held++
-    const mismatch = mismatchOf(place.view, checked.entry, checked.wanted, entries.purgeableBefore(entries.baseOf(place.view)))
     counts.mismatches[mismatch]++
-    if (counts.findings.length < MAX_FINDINGS) counts.findings.push(findingText(place, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? ""))
+    if (counts.findings.length < MAX_FINDINGS) counts.findings.push(finding)
+    if (outcome === "wrong" || !isImmediate(view)) return
+    const found = this.foundIn(view.id)
+    this.#found.set(view.id, { ...found, [mismatch]: found[mismatch] + 1 })
+  }
+
+  async #isAllDelivered(): Promise<boolean> {
+    const { messages, current } = this.#options
+    const answers = await Promise.all([...current().nodes.keys()].map((node) => messages.ask(node, QUESTION.owes, Buffer.alloc(0), OWES_TIMEOUT_MS)))
+    return answers.every((answer) => answer?.payload[0] === 0)
   }
 
   /** Rows of the base table, for these of its views. Rejects with a RequestError when a replica does not answer. */
@@ -152,27 +198,31 @@ export class ScrubWalk {
       }
       await rows.read(command, page)
       await this.#askOwners(base, views, page.rows, order)
-      if (!(await order.page(page.last?.token ?? range.end))) return false
+      if (!(await order.page(page.last?.token ?? range.end, page.rows.length))) return false
       if (page.isEmpty) return true
       after = page.last
     }
   }
 
-  async #askOwners(base: TableSchema, views: readonly TableSchema[], rows: readonly RowView[], { mends, counts }: WalkOrder): Promise<void> {
+  async #askOwners(base: TableSchema, views: readonly TableSchema[], rows: readonly RowView[], order: WalkOrder): Promise<void> {
+    const { mends, counts, wants, only } = order
+    const flags = Buffer.from([(mends ? COMPARE.mends : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0)])
     const snapshot = this.#options.current()
     const byOwner = new Map<number, Buffer[]>()
     for (const row of rows) {
       for (const view of views) {
         for (const viewKey of keysToNotify(base, view, null, row, row)) {
           const key = viewPartitionKey(view, viewKey)
-          const entry = mutationOf({ view, key }, projectEntry(base, view, row, viewKey))
+          const wanted = projectEntry(base, view, row, viewKey)
+          if (wants?.({ view, key, clustering: Buffer.from(wanted.clustering) }) === false) continue
+          const entry = mutationOf({ view, key }, wanted)
           const { high, low } = tokenOf(key)
           for (const owner of snapshot.placement(view.keyspace, high, low).read) byOwner.set(owner, [...(byOwner.get(owner) ?? []), entry])
         }
       }
     }
     await Promise.all([...byOwner].map(async ([owner, entries]) => {
-      const answer = await this.#options.messages.ask(owner, QUESTION.compare, Buffer.concat([Buffer.from([mends ? 1 : 0]), ...entries]), COMPARE_TIMEOUT_MS)
+      const answer = await this.#options.messages.ask(owner, QUESTION.compare, Buffer.concat([flags, ...entries]), COMPARE_TIMEOUT_MS)
       if (answer === null) counts.unsure += entries.length
       else addCounts(counts, JSON.parse(answer.payload.toString()) as ScrubCounts)
     }))
@@ -184,14 +234,20 @@ export class ScrubWalk {
     const wanted: FoundEntry[] = []
     for (let at = 1; at < payload.length; at += payload.readUInt32BE(at)) {
       const found = entryOf(payload.subarray(at, at + payload.readUInt32BE(at)), (id) => this.#options.current().schema.tableById(id))
-      if (found !== null) wanted.push(found)
+      if (found === null) counts.unsure++
+      else wanted.push(found)
     }
-    await atOnce(wanted, async (found) => {
-      const { entries } = this.#options
+    const { entries, store } = this.#options
+    const flags = payload.readUInt8(0)
+    const suspects = await filterAtOnce(wanted, AT_ONCE, async (found) => {
       const entry = await entries.readEntry(found)
-      const isRight = judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(entries.baseOf(found.view))) === "right"
-      await this.#settle(found, isRight, { mends: payload[0] === 1, counts })
+      if (entry !== null && (flags & COMPARE.onlyAbsent) !== 0) return false
+      counts.checked++
+      return judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(entries.baseOf(found.view))) !== "right"
     })
+    await this.#settle(suspects, { mends: (flags & COMPARE.mends) !== 0, counts })
+    // Whoever asks will not come back to these rows.
+    if (counts.mended > 0) await new Promise<void>((resolve) => store().onDurable(store().lastPosition(), resolve))
     return counts
   }
 }
@@ -209,21 +265,26 @@ function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null)
   return { view, key: Buffer.from(mutationKey(mutation)), clustering: Buffer.from(row.clustering), entry: row }
 }
 
-async function atOnce<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  let next = 0
+/** The items that pass a test of which several run at once. When one fails, no more are begun. */
+async function filterAtOnce<T>(items: readonly T[], atOnce: number | undefined, passes: (item: T) => Promise<boolean>): Promise<T[]> {
+  const waiting = [...items]
+  const passed: T[] = []
   const worker = async (): Promise<void> => {
-    while (next < items.length) await work(items[next++] as T)
+    for (let item = waiting.shift(); item !== undefined; item = waiting.shift()) if (await passes(item)) passed.push(item)
   }
-  await Promise.all(Array.from({ length: Math.min(AT_ONCE, items.length) }, worker))
+  await Promise.all(Array.from({ length: Math.min(atOnce ?? AT_ONCE, items.length) }, worker)).finally(() => (waiting.length = 0))
+  return passed
 }
 
-class EntryPage implements RowSink {
+export class EntryPage implements RowSink {
   entries: FoundEntry[] = []
   token: Token | null = null
   readonly #view: TableSchema
+  readonly #takesAll: boolean
   #key: Buffer = Buffer.alloc(0)
 
-  constructor(view: TableSchema) {
+  constructor(view: TableSchema, takes: "all" | "visible" = "all") {
+    this.#takesAll = takes === "all"
     this.#view = view
   }
   partition(token: Token, key: Uint8Array): void {
@@ -231,7 +292,8 @@ class EntryPage implements RowSink {
     this.#key = Buffer.from(key)
   }
   rangeTombstone(): void {}
-  row(bytes: Uint8Array, from: number, to: number): boolean {
+  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+    if (!live && !this.#takesAll) return true
     const entry = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     this.entries.push({ view: this.#view, key: this.#key, clustering: Buffer.from(entry.clustering), entry })
     return true

@@ -3,11 +3,12 @@
 //
 // 1. A base table with views is gone through when something was written to it or to its views since the last whole pass began, or a node came
 //    back since: it may have lost something. Otherwise nothing is done.
-// 2. After each page there is a pause, so that all of this takes a hundredth of a core or so.
+// 2. After each page there is a pause, so that all of this takes a hundredth of a core or so. It is the job `scrub-ID`, which
+//    can be paused or given another rate (job-pace.ts).
 // 3. Where a pass is, is kept in a file now and then: a restart goes on from there. What was written before the restart counts as new,
 //    so that another pass follows.
 //
-// On demand a view is gone through by all nodes at once and without pauses: scrub-jobs.ts.
+// On demand a view is gone through by all nodes at once and without pauses: ../view-jobs/.
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
@@ -15,20 +16,21 @@ import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import type { MessageRouter } from "../requests/messages.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import { type Mismatch, jobId } from "../cluster/view-jobs.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
 import { AgreedRows, type ReadAnywhere } from "./agreed-row.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryScrub } from "./entry-scrub.ts"
-import { ScrubJobs } from "./scrub-jobs.ts"
 import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
 import { type PassPlace, scrubObstacle, scrubShare } from "./scrub-pass.ts"
-import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
-import type { Mismatch } from "./scrub-verdict.ts"
+import { ROWS_PER_PAGE, type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
+import { JobPace, type JobProgress } from "./job-pace.ts"
+import { isUnchanged } from "./view-state.ts"
 
 const LOOK_MS = 10_000
 /** Whoever has just started is busy, and so is who waited for it. */
 const FIRST_LOOK_MS = 60_000
-const PAUSE_MS = 1000
+export const SCRUB_ROWS_PER_SECOND = 100
 const SAVE_MS = 60_000
 
 /** What is known of the scrubs of one base table's views on this node; JSON. */
@@ -59,6 +61,8 @@ export interface ScrubberOptions {
   readonly store: () => LocalStore
   readonly read: ReadAnywhere
   readonly file: ScrubFile
+  /** Whether this node owes any view anything. */
+  readonly owes: () => boolean
   /** Of scrubs of dirty ranges. */
   readonly pace: Pace
   readonly log: (line: string) => void
@@ -68,14 +72,16 @@ export interface ScrubberOptions {
 const NEVER: ScrubRecord = { place: null, endedAtMicros: 0, mismatches: noCounts().mismatches }
 
 export class Scrubber {
-  readonly jobs: ScrubJobs
+  readonly messages: ScrubMessages
   readonly dirty: DirtyScrubs
   readonly #options: ScrubberOptions
-  readonly #entries: EntryScrub
-  readonly #walk: ScrubWalk
+  readonly entries: EntryScrub
+  readonly walk: ScrubWalk
   readonly #records: Map<string, ScrubRecord>
   /** Per base table, what had been written when its last whole pass began. */
   readonly #seen = new Map<TableId, number>()
+  /** Of the passes that were begun and have not ended, by base table. */
+  readonly #paces = new Map<TableId, JobPace>()
   #returns = 0
   #savedMs = -Infinity
   #timer: Timer | null = null
@@ -86,14 +92,15 @@ export class Scrubber {
     this.#options = options
     const { self, metadata, clock, router, store, voided } = options
     const messages = new ScrubMessages(router, clock, () => metadata.current().epoch, options.incarnation * 0x10000, (error) => this.#failed(error))
+    this.messages = messages
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
-    this.#entries = new EntryScrub({ store, rows, metadata, voided, clock })
-    this.#walk = new ScrubWalk({ self, store, current: () => metadata.current(), rows, entries: this.#entries, messages, sleep: (ms) => clock.sleep(ms) })
-    this.jobs = new ScrubJobs({ self, metadata, clock, liveness: options.liveness, messages, entries: this.#entries, walk: this.#walk, failed: (error) => this.#failed(error) })
+    this.entries = new EntryScrub({ store, rows, metadata, voided, clock })
+    this.walk = new ScrubWalk({ self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sleep: (ms) => clock.sleep(ms) })
     this.dirty = new DirtyScrubs({
-      ...options, messages, entries: this.#entries, walk: this.#walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
+      ...options, messages, entries: this.entries, walk: this.walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
     })
     this.#records = new Map(Object.entries(options.file.read()))
+    messages.answer(QUESTION.owes, async () => Buffer.from([options.owes() ? 1 : 0]))
     // A log that has failed never says that anything is durable: nobody is answered then.
     messages.answer(QUESTION.sync, () => new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0)))))
   }
@@ -103,7 +110,6 @@ export class Scrubber {
   }
   stop(): void {
     this.#isStopped = true
-    this.jobs.stop()
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
@@ -114,7 +120,13 @@ export class Scrubber {
 
   /** Of a view's base table; entries of the view that wait to be replaced. */
   status(view: TableSchema): ScrubRecord & { readonly held: number } {
-    return { ...(this.#records.get(String(view.view?.baseTable)) ?? NEVER), held: this.#entries.heldOf(view.id) }
+    return { ...(this.#records.get(String(view.view?.baseTable)) ?? NEVER), held: this.entries.heldOf(view.id) }
+  }
+
+  /** By job id. */
+  progress(): Record<string, JobProgress> {
+    const known = [...this.#paces].filter(([base]) => this.#options.metadata.current().schema.tableById(base) !== null)
+    return Object.fromEntries(known.map(([base, pace]) => [jobId("scrub", base), pace.progress]))
   }
 
   #lookIn(ms: number): void {
@@ -136,7 +148,7 @@ export class Scrubber {
         this.#failed(error)
       }
     }
-    if (!this.#isStopped) await this.#entries.replaceHeld().catch((error: unknown) => this.#failed(error))
+    if (!this.#isStopped) await this.entries.replaceHeld().catch((error: unknown) => this.#failed(error))
   }
 
   /** Goes through the views of the table, if there is a reason to. */
@@ -146,21 +158,26 @@ export class Scrubber {
     const base = snapshot.schema.tableById(id)
     if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
     const changes = this.#changes(base)
-    if (this.#seen.get(id) === changes) return
+    const pace = this.#paces.get(id) ?? new JobPace(jobId("scrub", id), this.#options, SCRUB_ROWS_PER_SECOND)
+    if (this.#seen.get(id) === changes || pace.isPaused) return
+    this.#paces.set(id, pace)
     const counts = noCounts()
     const { place: from } = this.#record(base)
-    const goesOn = (): boolean => !this.#isStopped && metadata.current().epoch === snapshot.epoch
+    // A pass that is paused ends for now: other tables wait for their turn.
+    const goesOn = (): boolean => !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
     const page = async (place: PassPlace): Promise<boolean> => {
       await this.#note(base, { ...this.#record(base), place }, false)
-      await this.#options.clock.sleep(PAUSE_MS)
+      pace.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
+      await pace.rest(ROWS_PER_PAGE, goesOn)
       // While a pass takes hours, what it has found need not wait for its end.
-      if (goesOn()) await this.#entries.replaceHeld()
+      if (goesOn()) await this.entries.replaceHeld()
       return goesOn()
     }
     for (const range of this.#options.store().scrub?.lateRanges(id) ?? []) this.#options.store().scrub?.forgetLate(id, range)
-    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.#walk, { mends: true, counts, from, page }))) return
+    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, page }))) return
     // A pass that went on from somewhere, or could not compare everything, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
+    this.#paces.delete(id)
     this.#tell(base, counts)
     await this.#note(base, { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches }, true)
   }

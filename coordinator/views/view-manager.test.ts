@@ -53,6 +53,7 @@ class Setting {
     this.store.put("p", baseRow("q", 5, { a: "x" }))
     this.manager = new ViewManager({
     maxSegments: Infinity, dirtyFile: { read: () => null, write: () => Promise.resolve() }, pace: NO_PACE,
+      buildFile: { read: () => null, write: () => Promise.resolve() },
       voided: new VoidedTables(), waiting: new WaitingRequests(this.clock), self: 1, incarnation: 2, router: new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug), metadata, clock: this.clock, store: () => this.store,
       liveness: { isAlive: () => true }, log: () => undefined, reportBug: throwBug, ...(maxOpen === undefined ? {} : { maxOpen }),
     })

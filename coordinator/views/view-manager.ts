@@ -3,10 +3,12 @@
 import type { Derive, LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import type { Buckets } from "../cluster/ring-buckets.ts"
+import { ClusterView } from "../cluster/cluster-view.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
@@ -19,6 +21,10 @@ import { ViewMessenger } from "./delivery.ts"
 import { ObligationCounter, createDerive } from "./derive.ts"
 import { type DirtyFile, DirtyRanges } from "./dirty-ranges.ts"
 import { MAX_OPEN, Outbox } from "./outbox.ts"
+import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./backlog.ts"
+import type { CheckpointFile } from "./checkpoints.ts"
+import type { JobProgress } from "./job-pace.ts"
+import { SynchronousViews } from "./synchronous-views.ts"
 
 export interface ViewManagerOptions {
   readonly self: number
@@ -39,6 +45,7 @@ export interface ViewManagerOptions {
   /** Log segments that are kept for owners that are down, before dirty ranges take their place. */
   readonly maxSegments: number
   readonly dirtyFile: DirtyFile
+  readonly buildFile: CheckpointFile
   readonly pace: Pace
 }
 
@@ -46,6 +53,7 @@ export class ViewManager {
   /** To be handed to every LocalStore.apply. */
   readonly derive: Derive
   readonly dirty: DirtyRanges
+  readonly synchronous: SynchronousViews
   readonly #outbox: Outbox
   readonly #builder: ViewBuilder
   readonly #indexBuilder: IndexBuilder
@@ -66,13 +74,17 @@ export class ViewManager {
     this.derive = createDerive(self, current, new ObligationCounter(options.incarnation))
     const messenger = new ViewMessenger({
       incarnation: options.incarnation, router, store, metadata, clock, voided, waiting: options.waiting, log, reportBug: options.reportBug,
-      answered: (target, batch, refused) => this.#outbox.answered(target, batch, refused),
+      answered: (target, batch, refused) => {
+        this.#outbox.answered(target, batch, refused)
+        this.synchronous.look()
+      },
     })
     this.dirty = new DirtyRanges(options.dirtyFile)
     const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
     this.#outbox = new Outbox({ self, backlog, store, current, liveness, clock, delivery: messenger, maxOpen: this.#maxOpen })
     const agreement = new BuildAgreement({ router, store, metadata, liveness, clock })
-    this.#builder = new ViewBuilder({ self, store, metadata, outbox: this.#outbox, agreement, clock, log })
+    this.#builder = new ViewBuilder({ self, store, metadata, outbox: this.#outbox, agreement, clock, log, file: options.buildFile })
+    this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, () => (store().untoldDeletions?.() ?? 0) > 0)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log })
   }
@@ -85,8 +97,31 @@ export class ViewManager {
 
   /** View entries this node still owes others, by view; of those that are in the log alone only how many of all views there are. */
   pendingByView(): { readonly byView: ReadonlyMap<TableId, number>; readonly inLog: number } {
-    const byView = this.#outbox.keptByView()
+    const byView = new Map([...backlogByView(this.#outbox.obligations)].map(([view, { rows }]) => [view, rows]))
     return { byView, inLog: this.pending - this.#outbox.kept }
+  }
+
+  /** What is owed to each view at this moment; for people, since it looks at each obligation. */
+  backlogs(): (view: TableSchema) => ViewBacklog {
+    const byView = backlogByView(this.#outbox.obligations)
+    return (view) => {
+      const kept = byView.get(view.id) ?? NO_BACKLOG
+      const inLog = isImmediate(view) ? this.pending - this.#outbox.kept : 0
+      const dirtyBuckets = this.dirty.of(view.id).dirty.toString(2).replaceAll("0", "").length
+      return { ...kept, ...this.#outbox.times.ageOf(kept.oldestVersion, inLog > 0, this.#options.clock.monotonicMs()), inLog, dirtyBuckets }
+    }
+  }
+
+  /** See Outbox. */
+  get lastVersion(): number {
+    return this.#outbox.lastVersion
+  }
+  get pressing(): number {
+    return this.#outbox.pressing
+  }
+
+  buildProgress(): Record<string, JobProgress> {
+    return this.#builder.progress()
   }
 
   /**
@@ -103,7 +138,7 @@ export class ViewManager {
 
   /** StoreEvents.obligation. */
   obligation(bytes: Uint8Array, position: LogPosition): void {
-    if (this.#open) this.#outbox.add(bytes, position, this.#options.router.tracing.trace)
+    if (this.#open) this.synchronous.added(bytes, this.#outbox.add(bytes, position, this.#options.router.tracing.trace))
     else if (this.#replayed.length < this.#maxOpen) this.#replayed.push({ bytes, position })
     else this.#replayedSegments.add(position.segment)
   }
@@ -114,10 +149,15 @@ export class ViewManager {
     this.#open = true
     for (const { bytes, position } of this.#replayed) this.#outbox.add(bytes, position)
     this.#replayed.length = 0
+    this.#outbox.times.readBack(this.#outbox.lastVersion)
     for (const segment of this.#replayedSegments) this.#outbox.addSegment(segment)
     this.#replayedSegments.clear()
     store().obligationsTaken(this.derive)
-    this.#unsubscribe = metadata.subscribe((next, previous) => this.#outbox.metadataChanged(next, previous))
+    this.#unsubscribe = metadata.subscribe((next, previous) => {
+      this.#outbox.metadataChanged(next, previous)
+      this.synchronous.follow(next)
+    })
+    this.synchronous.follow(metadata.current())
     this.#outbox.start()
     this.#builder.start()
     this.#indexBuilder.start()

@@ -1,5 +1,6 @@
 // Writes to this node's own store. What a TRUNCATE or DROP has made void since a mutation was made is left out, whoever sent
 // it and however late it comes; the other tables' part of it is as good as ever.
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { ApplySource, LogPosition } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
@@ -10,6 +11,9 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 
 /** Of a write that is made when it is applied: nothing can have made it void. */
 export const MADE_NOW: Epoch = 0xffffffff
+
+/** Of the time that a write has: the rest is for telling the client what has failed. */
+const VIEW_SHARE = 0.9
 
 /** Whether what was written to the table at `madeAt` is void by now. REQUIRES: the snapshot knows every table that was known then. */
 export function isVoid(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
@@ -47,6 +51,15 @@ export class LocalWrites {
     if (captured !== undefined) return Promise.all([captured, applied]).then(good === mutation ? this.#whole : this.#part, this.#truncated)
     if (isPromise(applied)) return applied.then(good === mutation ? this.#whole : this.#part, this.#truncated)
     return good === mutation
+  }
+
+  /** As `apply`, but done only when synchronous views have the mutation at `level`; at ANY nobody waits. Rejects with ViewTimeoutError, too. */
+  applyAt(level: Consistency, mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
+    const { viewWaits, timeouts } = this.#deps
+    if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, patienceMs)
+    // Bound, since a closure would cost every call of this method a context.
+    const apply = this.apply.bind(this, mutation, madeAt, source, patienceMs)
+    return viewWaits.around(mutation, level, VIEW_SHARE * (patienceMs || timeouts.writeMs), apply)
   }
 
   async #applyLater(mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs: number): Promise<boolean> {

@@ -22,7 +22,7 @@ export class LoneWrites {
   write(mutation: Buffer, readAt: Epoch, consistency: Consistency, writeType: WriteType, completion: Completion): void {
     let applied: Maybe<boolean>
     try {
-      applied = this.#local.apply(mutation, readAt === 0 ? MADE_NOW : readAt, "client")
+      applied = this.#local.applyAt(consistency, mutation, readAt === 0 ? MADE_NOW : readAt, "client")
     } catch (error) {
       this.#fail(error, consistency, writeType, completion)
       return

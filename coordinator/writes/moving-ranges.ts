@@ -16,13 +16,15 @@ export interface OwnersQuorum {
   readonly byDataCenter: ReadonlyMap<string, number> | null
 }
 
+export function ownersQuorum(view: ClusterView, nodes: readonly NodeId[], replication: Replication, consistency: Consistency): OwnersQuorum {
+  const byDataCenter = isEachQuorum(consistency, replication) ? quorumsByDataCenter(replication) : null
+  return { nodes, required: view.blockFor(consistency, replication), byDataCenter }
+}
+
 /** Null where nothing moves. */
 export function quorumsOfMove(view: ClusterView, keyspace: string, placement: Placement, consistency: Consistency): readonly OwnersQuorum[] | null {
   if (placement.next === placement.read) return null
-  const of = (nodes: readonly NodeId[], replication: Replication): OwnersQuorum => ({
-    nodes, required: view.blockFor(consistency, replication),
-    byDataCenter: isEachQuorum(consistency, replication) ? quorumsByDataCenter(replication) : null,
-  })
+  const of = (nodes: readonly NodeId[], replication: Replication): OwnersQuorum => ownersQuorum(view, nodes, replication, consistency)
   return [of(placement.read, view.readReplication(keyspace)), of(placement.next, view.snapshot().replication(keyspace))]
 }
 

@@ -7,6 +7,9 @@
 //
 // The envelope's epoch is that of the route: who owns the range was looked up then. Hints, repairs and batches are sent much
 // later than they were made, so the two differ.
+//
+// The envelope's flags are the consistency level at which synchronous views must have the mutation; 0 (ANY): they are not waited for.
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -20,8 +23,10 @@ export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySo
 ])
 
 /** Starts a message; the mutation is to follow. */
-export function beginWrite(router: MessageRouter, verb: number, requestId: number, needed: Epoch, madeAt: Epoch, patienceMs: number): ByteWriter {
-  const out = router.begin(verb, 0, requestId, patienceMs)
+export function beginWrite(
+  router: MessageRouter, verb: number, requestId: number, needed: Epoch, madeAt: Epoch, patienceMs: number, viewLevel: Consistency = CONSISTENCY.any,
+): ByteWriter {
+  const out = router.begin(verb, viewLevel, requestId, patienceMs)
   out.uint32(needed)
   out.uint32(madeAt)
   return out
@@ -29,4 +34,8 @@ export function beginWrite(router: MessageRouter, verb: number, requestId: numbe
 
 export function madeAtOf({ bytes, at }: Message): Epoch {
   return bytes.readUInt32BE(at + 4)
+}
+
+export function viewLevelOf({ flags }: Message): Consistency {
+  return flags as Consistency
 }

@@ -34,7 +34,7 @@ import { isEachQuorum, quorumsByDataCenter, validateForWrite } from "../cluster/
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, UndeliverableError, areTimeouts, clientFailureCode, isOverload, refusalHere } from "../requests/failure.ts"
+import { FAILURE, UndeliverableError, ViewTimeoutError, areTimeouts, clientFailureCode, isOverload, refusalHere } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
@@ -263,7 +263,7 @@ export class WritePath {
         continue
       }
       if (!begun) {
-        beginWrite(router, record.verb, record.requestId, epoch, record.madeAt, this.#deps.timeouts.writeMs).copy(record.bytes, 0, record.size)
+        beginWrite(router, record.verb, record.requestId, epoch, record.madeAt, this.#deps.timeouts.writeMs, viewLevel(record)).copy(record.bytes, 0, record.size)
         begun = true
       }
       if (router.send(node)) continue
@@ -292,7 +292,7 @@ export class WritePath {
     const source: ApplySource = record.isDelivery ? (SOURCES.get(record.verb) as ApplySource) : "client"
     let applied: Maybe<boolean>
     try {
-      applied = this.#local.apply(record.mutation(), record.madeAt, source, this.#deps.timeouts.writeMs)
+      applied = this.#local.applyAt(viewLevel(record), record.mutation(), record.madeAt, source, this.#deps.timeouts.writeMs)
     } catch (error) {
       this.#failHere(id, error)
       return
@@ -423,6 +423,7 @@ export class WritePath {
 
   #timeout(record: WriteRecord): RequestError {
     const received = Math.min(record.received, record.required - 1)
+    if (record.failures.some(({ code }) => code === FAILURE.viewTimeout)) return new ViewTimeoutError(record.consistency, received, record.required)
     return new WriteTimeoutError(record.consistency, received, record.required, record.writeType)
   }
 
@@ -482,4 +483,9 @@ export class WritePath {
     }
     this.#settle(record, refusing, false, FAILURE.staleEpoch)
   }
+}
+
+/** Hints and repairs wait for no view. */
+function viewLevel({ isDelivery, consistency }: WriteRecord): Consistency {
+  return isDelivery ? CONSISTENCY.any : consistency
 }

@@ -34,6 +34,8 @@ export interface SelectStatement {
   readonly perPartitionLimit: Term | null
   readonly limit: Term | null
   readonly allowFiltering: boolean
+  /** WITH CHECK: rows of a view are compared with its base table. */
+  readonly isChecked?: true
 }
 
 /** One condition of HAVING. It holds when it does for any of the values: IN is = with several. */
@@ -135,4 +137,16 @@ export interface TruncateStatement {
 export interface UseStatement {
   readonly kind: "use"
   readonly keyspace: string
+}
+
+/** WAIT FOR VIEW; REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. */
+export interface ViewJobStatement {
+  readonly kind: "viewJob"
+  readonly action: "wait" | "repair" | "prune" | "refresh"
+  readonly view: TableName
+  readonly where: readonly Relation[]
+  /** Behind USING, as written. */
+  readonly limits: { readonly timeout?: string; readonly concurrency?: string; readonly rate?: string }
+  readonly isComplete: boolean
+  readonly isDryRun: boolean
 }

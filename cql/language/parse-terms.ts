@@ -31,7 +31,7 @@ export function parseTerm(stream: TokenStream): Term {
 }
 
 const WORDS_BEHIND_TERMS = new Set(
-  "allow and apply as asc desc delete group having if insert limit order per primary update using where with".split(" "),
+  "allow and apply as asc desc delete dry group having if insert limit order per primary update using where with".split(" "),
 )
 
 /** Other words and constants end a statement here. */

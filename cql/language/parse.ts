@@ -1,5 +1,6 @@
 // The entrance to the language: text to syntax tree, by recursive descent with at most a few tokens of look-ahead.
 import type { Statement } from "./ast.ts"
+import type { SelectStatement } from "./ast-dml.ts"
 import { parseDescribe } from "./parse-describe.ts"
 import { parseBatch, parseDelete, parseInsert, parseTruncate, parseUpdate, takeIfExists } from "./parse-modifications.ts"
 import {
@@ -12,6 +13,7 @@ import {
   parseAlterType, parseCreateAggregate, parseCreateFunction, parseCreateIndex, parseCreateTrigger, parseCreateType, parseDropAggregate, parseDropFunction,
   parseDropTrigger, parseUserTypeName,
 } from "./parse-types-and-functions.ts"
+import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 
 /** Parses one statement, with or without a semicolon behind it. Throws SyntaxError. */
@@ -28,7 +30,7 @@ export function parseCounted(text: string): { readonly statement: Statement; rea
 }
 
 function parseAny(stream: TokenStream): Statement {
-  if (stream.takeWord("select")) return parseSelect(stream)
+  if (stream.takeWord("select")) return withCheck(parseSelect(stream), stream)
   if (stream.takeWord("insert")) return parseInsert(stream)
   if (stream.takeWord("update")) return parseUpdate(stream)
   if (stream.takeWord("delete")) return parseDelete(stream)
@@ -43,7 +45,13 @@ function parseAny(stream: TokenStream): Statement {
   if (stream.takeWord("revoke")) return parseGrant(stream, true)
   if (stream.takeWord("list")) return parseList(stream)
   if (stream.takeWords("add", "identity")) return parseAddIdentity(stream)
-  throw stream.noAlternative()
+  const job = parseViewJob(stream)
+  if (job === null) throw stream.noAlternative()
+  return job
+}
+
+function withCheck(select: SelectStatement, stream: TokenStream): Statement {
+  return stream.takeWords("with", "check") ? { ...select, isChecked: true } : select
 }
 
 function takeTable(stream: TokenStream): boolean {

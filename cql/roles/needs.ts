@@ -44,6 +44,13 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
       const tables = join === undefined ? [table] : [table, schema.tableById(join.rightTable) as TableSchema]
       return isReadable ? [] : tables.map((each) => ({ permission: "SELECT", table: each }))
     }
+    case "viewJob": {
+      const table = baseOf(plan.view, schema)
+      const isReading = plan.action === "wait" || plan.settings.isDryRun
+      // The counts that a job is answered with tell of the rows.
+      const unmask = table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait" ? ["SELECT_MASKED" as const] : []
+      return ["SELECT" as const, ...(isReading ? [] : ["MODIFY" as const]), ...unmask].map((permission) => ({ permission, table }))
+    }
     case "truncate":
       return [{ permission: "MODIFY", table: plan.table }]
     case "write":

@@ -3,13 +3,11 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { PERMISSIONS, type RoleDescriptor, findRole, rolesOf } from "../../data/roles.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
 import { nativeType } from "../../data/types/type-name.ts"
-import { encodeValue } from "../../data/types/type-operations.ts"
-import { ByteWriter } from "../../data/bytes.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ListPermissionsStatement, ListRolesStatement, ListUsersStatement } from "../language/ast-roles.ts"
 import type { ResultMetadata } from "../metadata.ts"
-import { resultMetadata } from "../statements/result-metadata.ts"
+import { encodedRows, resultMetadata } from "../statements/result-metadata.ts"
 import { ALL_ROLES, parentOf, resourceText } from "./resources.ts"
 import { existingResource } from "./resolve-resource.ts"
 import { type RoleContext, unauthorized } from "./role-changes.ts"
@@ -38,10 +36,10 @@ function columns(table: string, types: Readonly<Record<string, CqlType>>): Resul
 export function listRoles(statement: RoleList, context: RoleContext): RoleRows | null {
   switch (statement.kind) {
     case "listRoles":
-      return encoded(ROLES, visibleRoles(statement.grantee, statement.recursive, context).map((role) => [role.name, role.isSuperuser, role.canLogin, new Map(), dataCentersText(role)]))
+      return encodedRows(ROLES, visibleRoles(statement.grantee, statement.recursive, context).map((role) => [role.name, role.isSuperuser, role.canLogin, new Map(), dataCentersText(role)]))
     case "listUsers": {
       const users = visibleRoles(null, true, context).filter(({ canLogin }) => canLogin)
-      return encoded(USERS, users.map((role) => [role.name, rolesOf(context.roles, role.name).some(({ isSuperuser }) => isSuperuser), dataCentersText(role)]))
+      return encodedRows(USERS, users.map((role) => [role.name, rolesOf(context.roles, role.name).some(({ isSuperuser }) => isSuperuser), dataCentersText(role)]))
     }
     case "listPermissions":
       return listPermissions(statement, context)
@@ -83,22 +81,10 @@ function listPermissions({ permissions, resource: named, grantee, recursive }: L
       }
     }
   }
-  return rows.length === 0 ? null : encoded(ROLE_PERMISSIONS, rows)
+  return rows.length === 0 ? null : encodedRows(ROLE_PERMISSIONS, rows)
 }
 
 function chainOf(resource: string): string[] {
   const parent = parentOf(resource)
   return parent === null ? [resource] : [resource, ...chainOf(parent)]
-}
-
-function encoded(metadata: ResultMetadata, rows: readonly (readonly CqlValue[])[]): RoleRows {
-  const out = new ByteWriter(256)
-  for (const row of rows) {
-    row.forEach((value, index) => {
-      const bytes = encodeValue(metadata.columns[index]?.type ?? TEXT, value)
-      out.uint32(bytes.length)
-      out.bytes(bytes)
-    })
-  }
-  return { metadata, count: rows.length, rows: out.take() }
 }

@@ -34,7 +34,7 @@ export function withMaintenance(table: TableDescriptor, properties: readonly Pro
     isSynchronous: given.boolean("synchronous_updates") ?? before.isSynchronous,
     isDeferred: buildOption(given.text("build")) ?? before.isDeferred,
     maxStalenessSeconds: staleness === undefined ? keptStaleness : seconds("max_staleness", staleness, 0),
-    sinceSeconds: before.refresh === "immediate" && refresh !== "immediate" ? Math.floor(nowMicros / 1e6) : before.sinceSeconds,
+    sinceSeconds: (before.refresh === "immediate") !== (refresh === "immediate") ? Math.floor(nowMicros / 1e6) : before.sinceSeconds,
   }
   if (table.view.join !== undefined && (refresh !== "immediate" || maintenance.isDeferred)) {
     throw new ConfigurationError("A materialized view with JOIN is joined when it is read: it needs refresh = 'immediate' and build = 'immediate'")

@@ -22,6 +22,7 @@ export class SelectPlan implements ReadPlan {
   readonly rewriting: Rewriting | undefined
   readonly direct: DirectSelect | null
   readonly warnings: readonly string[]
+  checkedAgainst: TableSchema | undefined = undefined
   readonly #variables: BindVariables
   readonly #pool: SelectRun[] = []
 

@@ -9,6 +9,7 @@ import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { type Family, type Labels, type Sample, metricsText, quantiles } from "./exposition.ts"
+import { viewStatusFamilies } from "../views/view-metrics.ts"
 
 const MICROS_PER_SECOND = 1_000_000
 const OPERATIONS = [["read", OPERATION.read], ["range_slice", OPERATION.scan], ["write", OPERATION.write]] as const
@@ -32,7 +33,7 @@ export function nodeMetrics(parts: MetricsParts): string {
     cassandra_cluster: snapshot.clusterName, cassandra_datacenter: self?.dataCenter ?? "", cassandra_rack: self?.rack ?? "", cassandra_node: self?.hostId ?? "",
   }
   const tables = storedTablesOf([...snapshot.schema.keyspaces.values()])
-  const families = [...nodeFamilies(parts), ...clusterFamilies(parts)]
+  const families = [...nodeFamilies(parts), ...clusterFamilies(parts), ...viewStatusFamilies(system)]
   if (system.activity !== null) {
     families.push(...requestFamilies(parts, system.activity, tables), ...tableFamilies(system, system.activity, tables), ...workFamilies(system.activity), ...viewFamilies(system, system.activity))
   }

@@ -2,7 +2,9 @@
 // exists in this database, or nobody is using it yet.
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
-import type { KeyspaceSchema, TableId } from "../../data/schema.ts"
+import type { ViewJobs } from "../../coordinator/view-jobs/view-jobs.ts"
+import { ownReadCommand } from "../../data/read-command.ts"
+import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { builtIndexesRows, storageAttachedIndexesRows } from "./index-rows.ts"
 import { clientsRows, diskUsageRows, settingsRows, sstableTasksRows } from "./activity-rows.ts"
@@ -57,6 +59,12 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.sai_column_indexes": storageAttachedIndexesRows,
 }
 
+/** Rows for which the other nodes are asked. */
+const CLUSTER_ROWS: Readonly<Record<string, (jobs: ViewJobs) => Promise<SystemRow[]>>> = {
+  "system_views.view_status": (jobs) => jobs.viewStatuses(),
+  "system_views.view_jobs": async (jobs) => (await jobs.jobStatuses()).map((job) => ({ ...job })),
+}
+
 const STORED_SCHEMA_ROWS: Readonly<Record<string, SchemaRows>> = {
   "system_schema.keyspaces": keyspacesRows,
   "system_schema.tables": tablesRows,
@@ -93,10 +101,22 @@ export function createVirtualTables(source: SystemSource): ReadonlyMap<TableId, 
   const tables = new Map<TableId, VirtualTable>()
   for (const keyspace of systemKeyspaces()) {
     for (const table of keyspace.tables.values()) {
-      if (table.kind === "virtual") tables.set(table.id, new VirtualRows(table, rowsOf(`${table.keyspace}.${table.name}`, source)))
+      if (table.kind === "virtual") tables.set(table.id, virtualTable(table, source))
     }
   }
   return tables
+}
+
+function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
+  const name = `${schema.keyspace}.${schema.name}`
+  const [gather, { views }] = [CLUSTER_ROWS[name], source]
+  if (gather === undefined || views === undefined) return new VirtualRows(schema, rowsOf(name, source))
+  const read: VirtualTable["read"] = async (given, sink) => {
+    const command = ownReadCommand(given)
+    const rows = await gather(views().viewJobs)
+    new VirtualRows(schema, { rows: () => rows }).read(command, sink)
+  }
+  return { schema, read }
 }
 
 function rowsOf(name: string, source: SystemSource): VirtualRowsSource {

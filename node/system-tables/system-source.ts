@@ -6,6 +6,8 @@ import type { RequestLatencies } from "../../coordinator/requests/request-latenc
 import type { TimedStore } from "../../coordinator/requests/timed-store.ts"
 import type { WaitingRequests } from "../../coordinator/requests/waiting-requests.ts"
 import type { Hints } from "../../coordinator/hints/hints.ts"
+import type { ViewJobs } from "../../coordinator/view-jobs/view-jobs.ts"
+import type { ViewPressure } from "../../coordinator/views/pressure.ts"
 import type { ViewManager } from "../../coordinator/views/view-manager.ts"
 import type { RunningCompaction, TableStats } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -58,6 +60,8 @@ export interface SystemSource {
   stats(table: TableId): TableStats
   /** Compactions that run on this node. */
   compactions(): readonly RunningCompaction[]
+  /** Absent: the tables made of it are empty. */
+  views?(): { readonly viewJobs: ViewJobs; readonly viewPressure: ViewPressure }
   /** Null on nodes that have no sockets and threads: in simulations. Then the tables made of it are empty. */
   readonly activity: NodeActivity | null
 }

@@ -1,10 +1,11 @@
 // The tables of the virtual keyspaces: system_virtual_schema, which describes them, and system_views, which has all tables of
-// Cassandra 5.0's and one for materialized views.
+// Cassandra 5.0's and some for materialized views.
 import type { TableDescriptor } from "../../data/schema.ts"
 import { ACTIVITY_TABLES } from "./activity-tables.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import { BIGINT, BLOB, BOOLEAN, DOUBLE, INET, INT, TEXT, TIMEUUID, frozenMap } from "./system-types.ts"
 import { UNUSED_TABLES } from "./unused-tables.ts"
+import { VIEW_TABLES } from "../views/view-tables.ts"
 
 const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
   { id: 301, name: "keyspaces", options: { comment: "virtual keyspace definitions" }, partitionKey: { keyspace_name: TEXT } },
@@ -84,4 +85,4 @@ const VIEWS: readonly SystemTableDefinition[] = [
 ]
 
 export const VIRTUAL_SCHEMA_TABLES: readonly TableDescriptor[] = VIRTUAL_SCHEMA.map((definition) => systemTable("system_virtual_schema", definition))
-export const VIEWS_TABLES: readonly TableDescriptor[] = [...VIEWS, ...ACTIVITY_TABLES, ...UNUSED_TABLES].map((definition) => systemTable("system_views", definition))
+export const VIEWS_TABLES: readonly TableDescriptor[] = [...VIEWS, ...ACTIVITY_TABLES, ...VIEW_TABLES, ...UNUSED_TABLES].map((definition) => systemTable("system_views", definition))

@@ -10,7 +10,7 @@ import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
-import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
+import { type ReadCommand, isInSlice } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart, encodeClustering, rowBytes } from "../../data/row-format.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -109,7 +109,7 @@ class Walk {
   #rows(partition: Partition): readonly Buffer[] {
     const { table, slices, reversed, after } = this.#command
     let rows = partition.rows
-    if (slices !== null) rows = rows.filter((row) => slices.some((slice) => inSlice(table, row, slice)))
+    if (slices !== null) rows = rows.filter((row) => slices.some((slice) => isInSlice(table, row.subarray(clusteringStart(0), clusteringEnd(row, 0)), slice)))
     if (after !== null && partition.key.equals(after.key)) {
       const clustering = after.clustering
       if (clustering === null) return []
@@ -124,18 +124,6 @@ class Walk {
 
 function compareWith(table: TableSchema, row: Buffer, bound: Uint8Array): number {
   return table.compareClustering(row, clusteringStart(0), clusteringEnd(row, 0), bound, 0, bound.length)
-}
-
-function inSlice(table: TableSchema, row: Buffer, slice: ClusteringSlice): boolean {
-  if (slice.start.length > 0) {
-    const order = compareWith(table, row, slice.start)
-    if (slice.startInclusive ? order < 0 : order <= 0) return false
-  }
-  if (slice.end.length > 0) {
-    const order = compareWith(table, row, slice.end)
-    if (slice.endInclusive ? order > 0 : order >= 0) return false
-  }
-  return true
 }
 
 function encodePartitions(schema: TableSchema, rows: Iterable<SystemRow>): readonly Partition[] {

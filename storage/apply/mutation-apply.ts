@@ -8,7 +8,7 @@ import type { TableId } from "../../data/schema.ts"
 import { isBefore } from "../log/commit-log-sync.ts"
 import { UnknownTableError } from "../directory/errors.ts"
 import { applyIndexEntries } from "./index-entries.ts"
-import { ITEM_HEADER_BYTES, MUTATION_KEY_AT, MUTATION_UPDATES_AT, UPDATE_HEADER_BYTES, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
+import { ITEM_HEADER_BYTES, MUTATION_KEY_AT, MUTATION_TOKEN_AT, MUTATION_UPDATES_AT, UPDATE_HEADER_BYTES, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
 import { PART, type Part, putUpdate } from "../memtable/put-update.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
@@ -78,6 +78,7 @@ export function applyMutation(bytes: Buffer, at: number, tables: ReadonlyMap<Tab
 }
 
 function applyUpdate(bytes: Buffer, mutation: number, update: number, table: TableStore, position: LogPosition, withholds: boolean, part: Part): void {
+  if (table.marks !== null) table.marks.written(bytes.readInt32BE(mutation + MUTATION_TOKEN_AT))
   const isWithheld = withholds && table.schema.views.length > 0 && hasDeletions(bytes, update)
   if (isWithheld) table.withheld.add(table.schema, bytes, mutation, update, position)
   if (!isWithheld) putInMemtable(table, bytes, mutation, update, position, part)

@@ -22,6 +22,7 @@ import { keyEnd } from "../merge/mutation-layout.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
+import { WriteMarks } from "../tables/write-marks.ts"
 
 export class ScrubbedRows implements ScrubStore {
   readonly #state: StoreState
@@ -74,6 +75,10 @@ export class ScrubbedRows implements ScrubStore {
 
   changes(table: TableId): number {
     return this.#table(table).changes
+  }
+
+  writtenSince(table: TableId, mark: number): ReturnType<WriteMarks["since"]> {
+    return (this.#table(table).marks ??= new WriteMarks()).since(mark)
   }
 
   lateRanges(table: TableId): readonly TokenRange[] {

@@ -206,7 +206,8 @@ export class Compactor {
     const checkExpired = nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
     if (checkExpired) this.#checkedExpiredMs.set(table, nowMs)
     return chooseCompaction(this.#tablesOf(table), options, {
-      ...purgeTimes(table, Math.floor(clock.nowMicros() / 1e6)), memtableMinTimestamp: memtableMinTimestamp(table), flushBytes: this.#state.options.memtableSpaceBytes, checkExpired,
+      ...purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), this.#state.events),
+      memtableMinTimestamp: memtableMinTimestamp(table), flushBytes: this.#state.options.memtableSpaceBytes, checkExpired,
     })
   }
 

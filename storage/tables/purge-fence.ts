@@ -14,10 +14,11 @@ import { TokenSet } from "../compaction/token-set.ts"
 const NO_TOKENS = new Int32Array(0)
 
 /** The times that purging goes by. */
-export function purgeTimes(table: TableStore, nowSeconds: number): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "masksBefore"> {
+export function purgeTimes(table: TableStore, nowSeconds: number, events: StoreEvents): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "masksBefore"> {
   const { gcGraceSeconds } = table.schema.descriptor.options
   const masksBefore = table.schema.kind === "view" ? nowSeconds - Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS) : null
-  return { nowSeconds, gcBefore: nowSeconds - gcGraceSeconds, masksBefore }
+  const readAtSeconds = Math.min(nowSeconds, events.refreshedAt?.(table.schema) ?? nowSeconds)
+  return { nowSeconds, gcBefore: readAtSeconds - gcGraceSeconds, masksBefore }
 }
 
 export interface FenceQuestion {
@@ -34,7 +35,7 @@ export interface FenceQuestion {
 export function takeFence({ table, inputs, options, nowSeconds, longestWaitMs, events }: FenceQuestion): PurgeSpec | null {
   const repairedBefore = options.onlyPurgeRepairedTombstones ? (events.repairedBefore?.(table.id) ?? 0) : Infinity
   if (repairedBefore === 0) return null
-  const { gcBefore: oldBefore, masksBefore } = purgeTimes(table, nowSeconds)
+  const { gcBefore: oldBefore, masksBefore } = purgeTimes(table, nowSeconds, events)
   const gcBefore = Math.min(oldBefore, repairedBefore)
   const arrivedBy = inputs.reduce((latest, { number }) => Math.max(latest, table.places.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY), 0)
   // F3. A message that came in time and still waits to be applied is as good as on its way.

@@ -19,6 +19,7 @@ import type { VectorCache } from "./vector-cache.ts"
 import { RowWatches } from "./row-watches.ts"
 import { isWholeRow } from "./whole-row.ts"
 import { WithheldDeletions } from "./withheld-deletions.ts"
+import type { WriteMarks } from "./write-marks.ts"
 
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
 
@@ -60,6 +61,8 @@ export class TableStore {
   observed: Observation | null = null
   /** Rises with each update that is applied. */
   changes = 0
+  /** Null until a view of the table is refreshed. */
+  marks: WriteMarks | null = null
   /** In no memtable and no SSTable, and yet deletions of this table. */
   readonly withheld = new WithheldDeletions()
   /** For searches by vector, of columns that were searched: every write adds its own. */

@@ -1,0 +1,100 @@
+// Views whose owners are slow: what writers, WAIT FOR VIEW and system_views.view_status make of it.
+import { expect, test } from "vitest"
+import { CONSISTENCY, OverloadedError } from "../../cql/errors.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/storage-settings.ts"
+import { BY_A, NOTHING_FOUND, ViewSession } from "./view-session.ts"
+
+const QUORUM = { consistency: CONSISTENCY.quorum }
+const SYNCHRONOUS = "WITH synchronous_updates = true"
+
+test("a synchronous view has every kind of write when that returns", async () => {
+  // With one replica, the owner of a view key is mostly another node than that of the row.
+  const session = await ViewSession.start(0, {}, 1)
+  await session.createView(SYNCHRONOUS)
+  for (let p = 0; p < 4; p++) {
+    const move = `UPDATE k.t SET a = ${p + 20} WHERE p = ${p}`
+    for (const write of [
+      `INSERT INTO k.t (p, a) VALUES (${p}, ${p + 1})`, `UPDATE k.t SET a = ${p + 10} WHERE p = ${p} IF EXISTS`,
+      `BEGIN BATCH ${move}; UPDATE k.t SET a = ${p} WHERE p = 99; APPLY BATCH`, `DELETE FROM k.t WHERE p = ${p}`,
+    ]) {
+      await session.run(write)
+      expect(session.cluster.running.map(({ parts }) => parts.views.pending), write).toEqual([0, 0, 0])
+      expect(await session.shown("v"), write).toEqual(await session.shown("t"))
+    }
+  }
+})
+
+test("a write fails when a synchronous view does not reach its level, and the view gets it later", async () => {
+  const session = await ViewSession.start(0)
+  await session.createView(SYNCHRONOUS)
+  const feed = session.starve(3)
+  await session.run("UPDATE k.t SET a = 1 WHERE p = 1", QUORUM)
+  for (const node of [1, 3]) await expect(session.run("UPDATE k.t SET a = 2 WHERE p = 1", {}, node)).rejects.toMatchObject({ writeType: "VIEW" })
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = false")
+  await session.run("UPDATE k.t SET b = 2 WHERE p = 1")
+  await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow("owes updates")
+  const status = await session.status()
+  expect(status).toMatchObject({ backlog_rows: 4, staleness_bound_ms: status["oldest_obligation_age_ms"] })
+  expect(status["oldest_obligation_age_ms"]).toSatisfy((ms: number) => ms > 4600 && ms < 6000)
+  feed()
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.status()).toMatchObject({ backlog_rows: 0, backlog_bytes: 0, staleness_bound_ms: 0 })
+  session.cluster.kill(2)
+  expect(await session.status()).toMatchObject({ unreachable_nodes: 1, staleness_bound_ms: null })
+})
+
+test("writes under a slow view are throttled, then refused, on every node; other tables are not, and nothing is dropped", async () => {
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, maxPendingViewUpdates: 60 }
+  const session = await ViewSession.start(0, { configure: () => ({ storage, maxOwedViewEntries: 20 }) })
+  const { clock } = session.cluster.simulation
+  await session.createView()
+  await session.run("CREATE TABLE k.plain (p int PRIMARY KEY)")
+  const feed = session.starve(3)
+  // Node 3 owes nothing itself.
+  const timed = async (text: string): Promise<number> => {
+    const begunMs = clock.monotonicMs()
+    await session.run(text, {}, 3)
+    return clock.monotonicMs() - begunMs
+  }
+  const times: number[] = []
+  const fill = async (): Promise<void> => {
+    for (let p = 0; p < 200; p++, await session.cluster.sleep(50)) times.push(await timed(`UPDATE k.t SET a = 1 WHERE p = ${p}`))
+  }
+  await expect(fill()).rejects.toThrow(OverloadedError)
+  expect([times[0]! < 50, times.at(-1)! > 400]).toEqual([true, true])
+  for (const write of ["INSERT INTO k.t (p, a) VALUES (-1, 1) IF NOT EXISTS", "BEGIN BATCH DELETE FROM k.t WHERE p = 1 APPLY BATCH"]) {
+    await expect(timed(write)).rejects.toThrow(OverloadedError)
+  }
+  expect(await timed("INSERT INTO k.plain (p) VALUES (1)")).toBeLessThan(50)
+  feed()
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.shown("v")).toHaveLength(times.length)
+  // An owner that is down makes no pressure.
+  session.cluster.kill(3)
+  await session.cluster.sleep(3000)
+  for (let p = 0; p < 80; p++, await session.cluster.sleep(20)) await session.run(`UPDATE k.t SET a = 2 WHERE p = ${p}`, QUORUM)
+})
+
+test("a row whose key moves 1,000 times a second holds up neither synchronous writes nor WAIT FOR VIEW", async () => {
+  const session = await ViewSession.start(0)
+  await session.createView(SYNCHRONOUS)
+  let [written, hasWaited] = [0, false]
+  for (let move = 0; move < 600; move++, await session.cluster.sleep(1)) {
+    void session.send(`UPDATE k.t SET a = ${move % 2} WHERE p = 1`).then(() => written++)
+    if (move === 100) void session.send("WAIT FOR VIEW k.v").then(() => (hasWaited = true))
+  }
+  expect([written > 500, hasWaited]).toEqual([true, true])
+  expect(session.cluster.node(1).parts.views.pending).toBeLessThanOrEqual(2)
+  await session.cluster.sleep(100)
+  expect(await session.shown("v")).toEqual(["1 1 null"])
+})
+
+test("50 views on one table", async () => {
+  const session = await ViewSession.start(5, { configure: () => ({ tokensPerNode: 1 }) }, 2)
+  const names = Array.from({ length: 50 }, (_, index) => `k.v${index}`)
+  for (const name of names) await session.run(BY_A.replace("k.v", name))
+  for (let p = 0; p < 5; p++) await session.run(`UPDATE k.t SET a = 7 WHERE p = ${p}`)
+  await session.run("WAIT FOR VIEW k.v49")
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v49 DRY RUN")).toMatchObject(NOTHING_FOUND)
+  for (const name of names) expect(await session.one(`SELECT count(*), min(a) AS a FROM ${name}`)).toEqual({ count: 5, a: 7 })
+})

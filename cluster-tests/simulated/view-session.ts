@@ -1,0 +1,115 @@
+// For tests of jobs on views: statements whose rows come as objects, and a small table with a view that can be made wrong.
+import { VERB } from "../../coordinator/requests/messages.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { MutationWriter } from "../../data/mutation.ts"
+import { decodeValue } from "../../data/types/type-operations.ts"
+import type { Answer } from "../../node/operations.ts"
+import { compileStatement } from "../../cql/compile.ts"
+import type { WritePlan } from "../../cql/plan.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClientOptions, type ClientResult, boundValues } from "../../simulation/simulated-client.ts"
+import { JOBS, operate } from "./members.ts"
+
+export type Values = Readonly<Record<string, unknown>>
+
+export const NOTHING_FOUND = { state: "done", missing: 0, ghost: 0, stale: 0, hiding: 0, unsettled: 0 }
+export const BY_A = "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t PRIMARY KEY (a, p)"
+
+/** Goes through the view of keyspace k on all nodes; resolves with the job's row when they are done. */
+export function scrub(cluster: SimulatedCluster, name: string, mends: boolean): Promise<Values> {
+  return new ViewSession(cluster).one(`REPAIR MATERIALIZED VIEW k.${name}${mends ? "" : " DRY RUN"}`)
+}
+
+export class ViewSession {
+  readonly cluster: SimulatedCluster
+
+  constructor(cluster: SimulatedCluster) {
+    this.cluster = cluster
+  }
+
+  /** Three nodes and k.t with the rows (p, a = p % 5, b = p). */
+  static async start(rows: number, options: Partial<ClusterOptions> = {}, factor = 3): Promise<ViewSession> {
+    const configure: ClusterOptions["configure"] = (node) => ({ hasViewExtensions: true, tokensPerNode: 2, ...options.configure?.(node) })
+    const session = new ViewSession(await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, ...options, configure }))
+    await session.run(`CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+    await session.run("CREATE TABLE k.t (p int PRIMARY KEY, a int, b int)")
+    const insert = (p: number): Promise<unknown> => session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, ${p % 5}, ${p})`)
+    await session.cluster.wait(Promise.all(Array.from({ length: rows }, (_, p) => insert(p))))
+    return session
+  }
+
+  async createView(options = ""): Promise<void> {
+    await this.run(`${BY_A} ${options}`)
+    await this.run("WAIT FOR VIEW k.v")
+  }
+
+  /** At ALL unless told otherwise, without letting time pass. */
+  send(text: string, options: ClientOptions = {}, node = this.#first): Promise<ClientResult> {
+    return this.cluster.client(node).query(text, { consistency: CONSISTENCY.all, ...options })
+  }
+  run(text: string, options: ClientOptions = {}, node = this.#first): Promise<ClientResult> {
+    return this.cluster.wait(this.send(text, options, node))
+  }
+  async rows(text: string, options: ClientOptions = {}, node = this.#first): Promise<Values[]> {
+    return valuesOf(await this.run(text, options, node))
+  }
+  async one(text: string): Promise<Values> {
+    return (await this.rows(text))[0] ?? {}
+  }
+
+  /** "p a b" of each row, sorted. */
+  async shown(table: "t" | "v", options: ClientOptions = {}, node = this.#first): Promise<string[]> {
+    const rows = await this.rows(`SELECT p, a, b FROM k.${table}`, options, node)
+    return rows.filter(({ a }) => a !== null).map(({ p, a, b }) => `${p} ${a} ${b}`).toSorted()
+  }
+  status(): Promise<Values> {
+    return this.one("SELECT * FROM system_views.view_status WHERE keyspace_name = 'k' AND view_name = 'v'")
+  }
+  job(id: unknown): Promise<Values> {
+    return this.one(`SELECT * FROM system_views.view_jobs WHERE keyspace_name = 'k' AND view_name = 'v' AND job_id = '${id}'`)
+  }
+
+  /** As `belvedere view VERB` asks a node. */
+  operate(verb: string, parameters: Values, node = this.#first): Promise<Answer> {
+    return operate(this.cluster, node, `view${verb}`, Object.fromEntries(Object.entries(parameters).map(([name, value]) => [name, String(value)])))
+  }
+
+  /** Writes to the base table on every node without telling any view. */
+  async writeUntold(text: string): Promise<void> {
+    const { cluster } = this
+    await cluster.sleep(10)
+    const now = cluster.simulation.clock.nowMicros()
+    const functions = { nowMicros: () => now, randomBytes: (count: number) => Buffer.alloc(count) }
+    const plan = compileStatement(text, cluster.node(1).metadata.current().schema, null, functions).plan as WritePlan
+    const writer = new MutationWriter(256)
+    plan.encode(boundValues([]), { writer, timestampHigh: Math.floor(now / 2 ** 32), timestampLow: now % 2 ** 32, nowSeconds: Math.floor(now / 1e6) })
+    for (const { store } of cluster.running) await cluster.wait(Promise.resolve(store.apply(writer.out.view(), "client", null)))
+  }
+
+  /** The node stays up and takes writes, but no entries of views reach it. Returns what ends this. */
+  starve(node: number): () => void {
+    let isStarved = true
+    for (const { parts: { network } } of this.cluster.running) {
+      const send = network.send.bind(network)
+      network.send = (to, lane, bytes) => (isStarved && to === node && bytes[0] === VERB.view) || send(to, lane, bytes)
+    }
+    return () => void (isStarved = false)
+  }
+
+  loseView(node: number): Promise<void> {
+    return this.cluster.wait(this.cluster.node(node).store.truncate(this.cluster.table("k", "v").id))
+  }
+
+  get #first(): number {
+    return Math.min(...this.cluster.running.map(({ parts }) => parts.self))
+  }
+}
+
+/** 64-bit integers come as numbers. */
+export function valuesOf({ metadata, rows }: ClientResult): Values[] {
+  return rows.map((row) => Object.fromEntries(metadata!.columns.map(({ name, type }, index) => {
+    const bytes = row[index] ?? null
+    const value = bytes === null ? null : decodeValue(type, bytes)
+    return [name, typeof value === "bigint" ? Number(value) : value]
+  })))
+}

@@ -1,0 +1,33 @@
+// Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a job and answer with one row about it, when
+// it has ended or the statement's time is up. The job does not depend on the client, nor on this node.
+import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
+import type { ViewJobPlan } from "../../cql/plan.ts"
+import type { BoundValues, Reply } from "../../cql/request.ts"
+import { encodedRows } from "../../cql/statements/result-metadata.ts"
+import { JOB_RESULT } from "../../cql/views/view-job-plan.ts"
+import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
+import { type JobStatus, isOpen } from "../view-jobs/job-status.ts"
+import type { ViewJobs } from "../view-jobs/view-jobs.ts"
+
+/** Rejects with RequestErrors. The values are read before this returns. */
+export async function executeViewJob(jobs: ViewJobs, plan: ViewJobPlan, values: BoundValues, reply: Reply): Promise<void> {
+  const { action, view, timeoutMs, settings } = plan
+  if (action === "wait") {
+    await jobs.waitFor(view, timeoutMs)
+    reply.void()
+    return
+  }
+  const scope = plan.scope(values)
+  const id = await jobs.begin(view, { ...settings, kind: action, ...(scope === null ? {} : { scope }) }).catch((error: unknown) => {
+    throw error instanceof MetadataUnavailableError ? new RequestError(ERROR_CODE.server, error.message) : error
+  })
+  const job = await jobs.outcome(id, timeoutMs)
+  if (job.state !== "done") reply.warnings = [...(reply.warnings ?? []), `Job ${id} ${shortfallOf(job)}`]
+  const { count, rows } = encodedRows(JOB_RESULT, [JOB_RESULT.columns.map(({ name }) => job[name as keyof JobStatus] ?? 0)])
+  reply.rows(JOB_RESULT, false, false, null, count, rows)
+}
+
+function shortfallOf(job: JobStatus): string {
+  if (isOpen(job)) return "has not ended yet: see system_views.view_jobs"
+  return job.state === "cancelled" ? "was cancelled" : `left ${job.unsettled} entries unsettled: their rows kept changing, or a replica did not answer`
+}

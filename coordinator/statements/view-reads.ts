@@ -1,0 +1,83 @@
+// What a read of a view needs beyond that of a table: the second at which its rows are judged, and warnings when it may lack some.
+import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
+import type { Reply } from "../../cql/request.ts"
+import { secondsText } from "../../cql/schema/view-maintenance.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { isSerial } from "../cluster/consistency.ts"
+import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/view-state.ts"
+
+/** The build of a small table is over by then: its first readers get all rows instead of a warning. */
+const SHORT_BUILD_MS = 1000
+const LOOK_MS = 10
+
+interface Caveat {
+  readonly state: ReturnType<typeof buildState>
+  readonly refreshedAtSeconds: number | null
+}
+
+export class ViewReads {
+  readonly #metadata: ClusterMetadata
+  readonly #clock: Clock
+  #snapshot: Snapshot | null = null
+  /** Of the views that are not simply built and immediate. */
+  readonly #caveats = new Map<TableId, Caveat>()
+  /** Of views that are being built: until when their readers wait. */
+  readonly #waitUntilMs = new Map<TableId, number>()
+
+  constructor(metadata: ClusterMetadata, clock: Clock) {
+    this.#metadata = metadata
+    this.#clock = clock
+  }
+
+  /** Null: the view is to be read now. Else: ask again when this has resolved. Throws InvalidRequestError. */
+  admit(view: TableSchema, consistency: Consistency): Promise<void> | null {
+    if (isSerial(consistency)) {
+      throw new InvalidRequestError(
+        `${consistencyName(consistency)} consistency is not supported on materialized view ${view.keyspace}.${view.name}: read its base table`,
+      )
+    }
+    if (this.#caveatOf(view)?.state !== "building") return null
+    const nowMs = this.#clock.monotonicMs()
+    const untilMs = this.#waitUntilMs.get(view.id) ?? nowMs + SHORT_BUILD_MS
+    this.#waitUntilMs.set(view.id, untilMs)
+    return nowMs < untilMs ? this.#clock.sleep(LOOK_MS) : null
+  }
+
+  /** The second at which the view is read. Adds warnings to the reply. */
+  begin(view: TableSchema, nowSeconds: number, reply: Reply): number {
+    const caveat = this.#caveatOf(view)
+    if (caveat === undefined) return nowSeconds
+    const warning = warningOf(view, caveat, nowSeconds)
+    if (warning !== null) reply.warnings = [...(reply.warnings ?? []), `Materialized view ${view.keyspace}.${view.name} ${warning}`]
+    return caveat.refreshedAtSeconds ?? nowSeconds
+  }
+
+  #caveatOf({ id }: TableSchema): Caveat | undefined {
+    const snapshot = this.#metadata.current()
+    if (snapshot !== this.#snapshot) this.#follow(snapshot)
+    return this.#caveats.get(id)
+  }
+
+  #follow(snapshot: Snapshot): void {
+    this.#snapshot = snapshot
+    this.#caveats.clear()
+    for (const view of allViews(snapshot)) {
+      const state = isCatchingUp(snapshot, view) ? "building" : buildState(snapshot, view)
+      const refreshedAtSeconds = refreshedAt(snapshot, view)
+      if (state !== "built" || refreshedAtSeconds !== null) this.#caveats.set(view.id, { state, refreshedAtSeconds })
+    }
+    for (const id of this.#waitUntilMs.keys()) if (this.#caveats.get(id)?.state !== "building") this.#waitUntilMs.delete(id)
+  }
+}
+
+function warningOf(view: TableSchema, { state, refreshedAtSeconds }: Caveat, nowSeconds: number): string | null {
+  if (state === "building") return "is being built and may lack rows: WAIT FOR VIEW waits for the end"
+  if (state === "deferred") return "is deferred: REFRESH MATERIALIZED VIEW fills it"
+  const { maxStalenessSeconds } = maintenanceOf(view)
+  const ageSeconds = nowSeconds - (refreshedAtSeconds ?? nowSeconds)
+  if (maxStalenessSeconds === 0 || ageSeconds <= maxStalenessSeconds) return null
+  return `is stale: it was refreshed ${ageSeconds} seconds ago, and its max_staleness is ${secondsText(maxStalenessSeconds)}`
+}

@@ -1,0 +1,73 @@
+// WAIT FOR VIEW: until the view is built, and every base replica has delivered what it owed when the wait began. What is written later
+// is not waited for, so the wait ends under load, too.
+import { CONSISTENCY, InvalidRequestError, ReadTimeoutError } from "../../cql/errors.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { ownersOf } from "../cluster/range-ownership.ts"
+import { buildState } from "../views/view-state.ts"
+import type { ShareDeps } from "./job-share.ts"
+import type { Answers, NodeReport } from "./node-reports.ts"
+
+const FIRST_PAUSE_MS = 5
+const LONGEST_PAUSE_MS = 500
+
+/** Rejects with ReadTimeoutError, which says what is missing; with InvalidRequestError when the view is deferred or gets dropped. */
+export async function waitForView(
+  { metadata, clock }: Pick<ShareDeps, "metadata" | "clock">, reports: () => Promise<Answers<NodeReport>>, view: TableSchema, timeoutMs: number,
+): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  await metadata.reachedNewest()
+  const wait = new ViewWait(view, metadata.current())
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+    const missing = wait.missing(await reports(), metadata.current())
+    if (missing === null) return
+    const leftMs = deadlineMs - clock.monotonicMs()
+    if (leftMs < 1) throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, `Timed out waiting for ${view.keyspace}.${view.name}: ${missing}`)
+    await clock.sleep(Math.min(pauseMs, leftMs))
+  }
+}
+
+export function deferredError({ keyspace, name }: TableSchema): InvalidRequestError {
+  return new InvalidRequestError(`Materialized view ${keyspace}.${name} is deferred: REFRESH MATERIALIZED VIEW fills it`)
+}
+
+class ViewWait {
+  readonly #view: TableSchema
+  /** Those that mend the view and were running at the start. */
+  readonly #jobs: readonly string[]
+  /** By node: the report whose obligations are waited for. */
+  readonly #first = new Map<number, NodeReport>()
+  readonly #delivered = new Set<number>()
+
+  constructor(view: TableSchema, { viewJobs }: Snapshot) {
+    this.#view = view
+    this.#jobs = viewJobs.jobs.filter((job) => job.view === view.id && !job.isDryRun).map(({ id }) => id)
+  }
+
+  /** What is still waited for; null: nothing. */
+  missing(reports: Answers<NodeReport>, snapshot: Snapshot): string | null {
+    const view = snapshot.schema.tableById(this.#view.id)
+    if (view === null) throw new InvalidRequestError(`Materialized view '${this.#view.keyspace}.${this.#view.name}' doesn't exist`)
+    const state = buildState(snapshot, view)
+    if (state === "deferred") throw deferredError(view)
+    for (const [node, report] of reports) if (report !== null && this.#hasDelivered(node, report)) this.#delivered.add(node)
+    if (state === "building") return "it is being built"
+    const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#jobs.includes(each.id))
+    if (job !== undefined) return `job ${job.id} has not ended`
+    const behind = isImmediate(view) ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node)) : []
+    const why = (node: number): string => `${snapshot.nodes.get(node)?.listenAddress} ${reports.get(node) === null ? "does not answer" : "owes updates"}`
+    return behind.length === 0 ? null : behind.map(why).join(", ")
+  }
+
+  #hasDelivered(node: number, report: NodeReport): boolean {
+    const backlog = report.views[this.#view.id]
+    if (backlog === undefined) return false
+    // Versions begin again with each start. What is in the log alone gets its versions when it is read.
+    if (backlog.inLog > 0 || this.#first.get(node)?.incarnation !== report.incarnation) this.#first.delete(node)
+    if (backlog.inLog > 0 || backlog.dirtyBuckets > 0) return false
+    const first = this.#first.get(node) ?? report
+    this.#first.set(node, first)
+    return backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
+  }
+}

@@ -1,0 +1,37 @@
+// What the metadata says of a view: whether it is built, and as of when it is up to date.
+import type { Epoch, TableSchema } from "../../data/schema.ts"
+import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { tableEpoch } from "../requests/mutation-tables.ts"
+
+export function allViews({ schema }: Snapshot): TableSchema[] {
+  return [...schema.keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).flatMap(({ views }) => views)
+}
+
+export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableSchema | null {
+  return view === null ? null : schema.tableById(view.baseTable)
+}
+
+/** A node that is joining does not count: nobody reads it. */
+export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
+  if (maintenanceOf(view).isDeferred) return "deferred"
+  const builds = viewBuilds.get(view.id)
+  return [...nodes.values()].every(({ node, state }) => state === "joining" || builds?.get(node) === "SUCCESS") ? "built" : "building"
+}
+
+/** When its last finished refresh began, in seconds since 1970: it is read and purged as of then. Null: it is immediate, or deferred. */
+export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number | null {
+  const { isDeferred, sinceSeconds } = maintenanceOf(view)
+  return isImmediate(view) || isDeferred ? null : (viewJobs.refreshed[view.id]?.atSeconds ?? sinceSeconds)
+}
+
+/** Since `epoch` nothing has changed that a scrub of the table's views stands on: definitions, truncations, owners. */
+export function isUnchanged(snapshot: Snapshot, base: TableSchema, epoch: Epoch): boolean {
+  // A change of a view is one of its base table, too.
+  return snapshot.schema.tableById(base.id) !== null && Math.max(snapshot.ringEpoch, tableEpoch(snapshot, base.id)) <= epoch
+}
+
+/** The view was made immediate, and the repair that brings it what it had missed has not ended. */
+export function isCatchingUp({ viewJobs }: Snapshot, { id }: TableSchema): boolean {
+  return viewJobs.jobs.some(({ view, state, isCatchUp }) => view === id && state === "running" && isCatchUp === true)
+}

@@ -1,0 +1,43 @@
+// Statements that work on the rows of a view:
+//
+//   WAIT FOR [MATERIALIZED] VIEW v [USING TIMEOUT 30s]
+//   REPAIR | PRUNE MATERIALIZED VIEW v [WHERE ...] [USING setting [AND setting]...] [DRY RUN]
+//   REFRESH MATERIALIZED VIEW v [COMPLETE] [USING setting [AND setting]...] [DRY RUN]
+//
+//   setting: TIMEOUT duration | CONCURRENCY integer | RATE integer
+import { SyntaxError } from "../errors.ts"
+import type { ViewJobStatement } from "./ast-dml.ts"
+import { parseWhere } from "./parse-relations.ts"
+import { parseTableName } from "./parse-types.ts"
+import type { TokenStream } from "./token-stream.ts"
+import { TOKEN } from "./tokens.ts"
+
+const JOBS = ["repair", "prune", "refresh"] as const
+const SETTINGS = ["timeout", "concurrency", "rate"] as const
+
+/** Null: the statement is none of these, and nothing was consumed. */
+export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
+  const action = stream.takeWords("wait", "for") ? "wait" : JOBS.find((word) => stream.takeWords(word, "materialized"))
+  if (action === undefined) return null
+  if (action === "wait") stream.takeWord("materialized")
+  stream.expectWord("view")
+  const view = parseTableName(stream)
+  const isComplete = action === "refresh" && stream.takeWord("complete")
+  const where = (action === "repair" || action === "prune") && stream.takeWord("where") ? parseWhere(stream) : []
+  const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
+  const isDryFirst = takeDryRun()
+  const limits = stream.takeWord("using") ? parseSettings(stream, action === "wait" ? ["timeout"] : SETTINGS) : {}
+  return { kind: "viewJob", action, view, where, limits, isComplete, isDryRun: isDryFirst || takeDryRun() }
+}
+
+function parseSettings(stream: TokenStream, allowed: readonly (typeof SETTINGS)[number][]): ViewJobStatement["limits"] {
+  const settings: Partial<Record<(typeof SETTINGS)[number], string>> = {}
+  do {
+    const name = allowed.find((word) => stream.takeWord(word))
+    if (name === undefined) throw stream.noAlternative()
+    if (name in settings) throw new SyntaxError(`Multiple definitions for ${name.toUpperCase()}`)
+    if (name === "timeout" && stream.kind() !== TOKEN.duration) throw stream.mismatch("DURATION")
+    settings[name] = name === "timeout" ? stream.next() : stream.integer()
+  } while (stream.takeWord("and"))
+  return settings
+}
