@@ -120,3 +120,8 @@ test("the lock file names the optional packages of every platform, without which
     Object.keys(optionalDependencies ?? {}).filter((name) => !isNamed(from, name)).map((name) => `${name} of ${from}`))
   expect(missing).toEqual([])
 })
+
+test("every package of the lock file has its integrity", () => {
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as { packages: Record<string, { integrity?: string }> }
+  expect(Object.keys(packages).filter((path) => path !== "" && packages[path]?.integrity === undefined)).toEqual([])
+})

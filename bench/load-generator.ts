@@ -8,7 +8,8 @@
 //
 // Closed loop: every connection keeps `outstanding` requests in flight. With a rate: open loop, requests are sent when
 // they are due, and a latency counts from then, so that a server that stalls is charged for all that had to wait.
-import { type Socket, createConnection } from "node:net"
+import { type Socket, type TcpNetConnectOpts, createConnection } from "node:net"
+import { type ConnectionOptions, connect as connectTls } from "node:tls"
 import { CqlConnection, HEADER_BYTES, OPCODE, authResponseFrame, errorText, startupFrame } from "./cql-connection.ts"
 import { Latencies } from "./latencies.ts"
 import type { Load, LoadResult } from "./load.ts"
@@ -53,8 +54,9 @@ class FastConnection {
 
   constructor(address: string, onReady: () => void) {
     this.#out = Buffer.allocUnsafeSlow(template.size * load.outstanding)
-    this.#socket = createConnection({
-      host: address, port: load.port, noDelay: true,
+    const connect: (options: TcpNetConnectOpts & ConnectionOptions) => Socket = load.isEncrypted === true ? connectTls : createConnection
+    this.#socket = connect({
+      host: address, port: load.port, noDelay: true, rejectUnauthorized: false,
       onread: {
         buffer: Buffer.allocUnsafeSlow(READ_BYTES),
         callback: (length, bytes) => {

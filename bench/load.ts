@@ -8,6 +8,8 @@ export interface Load {
   readonly query: string
   /** One per bind marker: see request-template.ts. */
   readonly values: string
+  /** By TLS, with any certificate. REQUIRES: the port takes plain connections too, for PREPARE. */
+  readonly isEncrypted?: boolean
   readonly connections: number
   /** Requests in flight per connection. */
   readonly outstanding: number

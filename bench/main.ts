@@ -6,6 +6,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   join: async (args) => (await import("./join.ts")).benchJoin(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
+  security: async (args) => (await import("./security.ts")).benchSecurity(args),
   start: async () => (await import("./start.ts")).benchStart(3),
   storage: async (args) => (await import("./storage.ts")).benchStorage(args),
   views: async (args) => (await import("./views.ts")).benchViews(args),

@@ -38,6 +38,14 @@ const CAMPAIGNS: readonly Campaign[] = [
     environment: (first, count) => ({ FUZZ_SEED: String(first), FUZZ_COUNT: String(count) }),
   },
   {
+    name: "release", file: "cluster-tests/release", unit: "times the standalone file, the manual and a rolling restart", perRound: 1,
+    environment: () => ({ RELEASE_TESTS: "1" }),
+  },
+  {
+    name: "backups", file: "cluster-tests/processes/backup.test.ts", unit: "restores into another size", perRound: 1,
+    environment: (first) => ({ BACKUP_SIZES: ["3,5", "5,2", "2,3"][first % 3] as string }),
+  },
+  {
     name: "damaged frames before login", file: "cluster-tests/processes/network-surface.test.ts", unit: "frames", perRound: 1_000_000,
     environment: (first, count) => ({ SEED: String(first), DAMAGED_FRAMES: String(count) }),
   },

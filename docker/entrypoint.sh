@@ -19,6 +19,8 @@ broadcast=${CASSANDRA_BROADCAST_ADDRESS:-$address}
 [ "$broadcast" = auto ] && broadcast=$address
 seeds=${CASSANDRA_SEEDS:-$broadcast}
 
+[ -n "${BELVEDERE_NODES:-}" ] && set -- --nodes "$BELVEDERE_NODES" "$@"
+[ -n "${CASSANDRA_BROADCAST_RPC_ADDRESS:-}" ] && set -- --broadcast-native-address "$CASSANDRA_BROADCAST_RPC_ADDRESS" "$@"
 [ -n "${CASSANDRA_NUM_TOKENS:-}" ] && set -- --tokens "$CASSANDRA_NUM_TOKENS" "$@"
 [ -n "${CASSANDRA_RACK:-}" ] && set -- --rack "$CASSANDRA_RACK" "$@"
 [ -n "${CASSANDRA_DC:-}" ] && set -- --data-center "$CASSANDRA_DC" "$@"

@@ -27,6 +27,7 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   listen_address: address("--address"),
   broadcast_address: address("--broadcast-address"),
   rpc_address: address("--native-address"),
+  broadcast_rpc_address: address("--broadcast-native-address"),
   storage_port: text("--listen-port"),
   native_transport_port: text("--native-port"),
   seed_provider: (value) => {

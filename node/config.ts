@@ -21,6 +21,9 @@ export interface NodeConfig {
   /** What the client port is bound to when it is not the address; with 0.0.0.0, all there are, clients are told the broadcast address. */
   readonly nativeAddress?: string
   readonly nativePort: number
+  /** What clients are told instead, where the port is mapped to another place. */
+  readonly broadcastNativeAddress?: string | undefined
+  readonly broadcastNativePort?: number | undefined
   readonly listenPort: number
   /** Admin HTTP binds to loopback, or to `adminAddress`. */
   readonly adminAddress: string

@@ -1,5 +1,6 @@
 // The command line. Heavy modules are loaded by the command that needs them.
-import { isIPv4 } from "node:net"
+import { existsSync } from "node:fs"
+import { isIP, isIPv4 } from "node:net"
 import { Command, InvalidArgumentError, Option } from "commander"
 import { DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
@@ -113,6 +114,10 @@ function addNode(program: Command): void {
     .option("--config <file>", "a cassandra.yaml; options given here win over it")
     .addOption(new Option("--ignored-settings <names>").hideHelp())
     .option("--data <directory>", "where the node keeps its data", ".belvedere/node1")
+    .option("--nodes <count>", "so many nodes, one for each core: in node1, node2 ... of the directory, on ports that count up", integer(1, 100), 1)
+    .option("--addresses <list>", "with --nodes: an address for each, and the same ports", (text) => text.split(",").map(ip))
+    .option("--broadcast-native-address <address>", "where clients are told to find the client port, if it is mapped", ip)
+    .option("--broadcast-native-port <port>", "the same for its number", integer(1, 65535))
     .option("--address <address>", "address for clients and other nodes", "127.0.0.1")
     .option("--broadcast-address <address>", "what others are told; the address unless given")
     .option("--native-address <address>", "address for clients, or 0.0.0.0 for all; the address unless given")
@@ -144,9 +149,7 @@ function addNode(program: Command): void {
     .option("--testing", "take faults on the admin port: PUT /faults", false)
     .addOption(new Option("--faults <json>", "the faults to start with").hideHelp())
     .addOption(new Option("--log-level <level>", "least level of what is logged").choices(["DEBUG", "INFO", "WARN", "ERROR"]).default("INFO"))
-    .action(async (options) => {
-      await (await import("./node-process.ts")).runNodeProcess(configOrEnd(command, options))
-    })
+    .action((options) => runNodes(options, program.args.slice(1)).catch((error: unknown) => command.error(`error: ${(error as Error).message}`)))
   addStorageOptions(command, integer)
   addSecurityOptions(command)
 }
@@ -156,6 +159,10 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly address: string
   readonly broadcastAddress?: string
   readonly nativeAddress?: string
+  readonly broadcastNativeAddress?: string
+  readonly broadcastNativePort?: number
+  readonly nodes: number
+  readonly addresses?: readonly string[]
   readonly nativePort: number
   readonly listenPort: number
   readonly adminAddress: string
@@ -187,13 +194,15 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly logLevel: NodeConfig["logLevel"]
 }
 
-/** Settings that do not go together are the user's to mend. */
-function configOrEnd(command: Command, options: NodeOptions): NodeConfig {
-  try {
-    return nodeConfig(options)
-  } catch (error) {
-    return command.error(`error: ${(error as Error).message}`)
-  }
+/** Rejects for settings that do not go together, which are the user's to mend. */
+async function runNodes(options: NodeOptions, words: readonly string[]): Promise<void> {
+  const config = nodeConfig(options)
+  const { data, nodes, addresses } = options
+  const isOwn = nodes === 1 && existsSync(`${data}/metadata`)
+  if (!isOwn && existsSync(`${data}/node${nodes + 1}/metadata`)) throw new Error(`${data} has the data of more nodes than ${nodes}: --nodes says how many`)
+  if (nodes > 1) return (await import("./machine/several-nodes.ts")).runSeveralNodes(config, options, words)
+  if (addresses?.includes(config.address) === false) throw new Error("--addresses is for several --nodes")
+  await (await import("./node-process.ts")).runNodeProcess(config)
 }
 
 function nodeConfig(options: NodeOptions): NodeConfig {
@@ -206,6 +215,8 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     broadcastAddress,
     ...(options.nativeAddress === undefined ? {} : { nativeAddress: options.nativeAddress }),
     nativePort: options.nativePort,
+    broadcastNativeAddress: options.broadcastNativeAddress,
+    broadcastNativePort: options.broadcastNativePort,
     listenPort: options.listenPort,
     adminAddress: options.adminAddress,
     adminPort: options.adminPort,
@@ -253,6 +264,12 @@ function guardrail(text: string, before: GuardrailSettings | undefined): Guardra
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message)
   }
+}
+
+function ip(text: string): string {
+  if (text === "localhost") return "127.0.0.1"
+  if (isIP(text) === 0) throw new InvalidArgumentError("expected an IP address")
+  return text
 }
 
 function ipv4(text: string): string {

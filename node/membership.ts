@@ -57,7 +57,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
   return {
     node: config.wishedNumber ?? 0, hostId, state: "normal", dataCenter: config.dataCenter, rack: config.rack,
     listenAddress: config.broadcastAddress, listenPort: config.listenPort,
-    nativeAddress: advertisedNativeAddress(config), nativePort: config.nativePort,
+    nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config), nativePort: config.broadcastNativePort ?? config.nativePort,
     releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, tokens: [], epoch: 0,
   }
 }

@@ -7,7 +7,7 @@ import { promisify } from "node:util"
 import { FIRST_ADDRESS } from "./cluster.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
-const LAUNCHER = join(ROOT, "node/launch.mjs")
+export const LAUNCHER = join(ROOT, "node/launch.mjs")
 /** An empty cluster of two nodes. */
 const EMPTY = ["--empty", "--nodes", "2"]
 

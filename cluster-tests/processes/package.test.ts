@@ -1,7 +1,7 @@
 // What `npm pack` makes, as a user gets it: installed in an empty folder by the machine's own npm and Node.js, started through its
 // bin, asked through the native protocol.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs"
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { delimiter, join, resolve } from "node:path"
 import { promisify } from "node:util"
@@ -76,6 +76,13 @@ afterAll(async () => {
 test("the tarball holds the program and nothing that only tests use", () => {
   expect(packedFiles).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/node/launch.mjs", "dist/node/main.js", "dist/runtime/real/job-worker.js"]))
   expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|\.ts$|^node_modules/.test(file))).toEqual([])
+})
+
+test("installed it takes at most 25 MB beside Node.js", () => {
+  const files = readdirSync(join(folder, "node_modules"), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && !/node_modules\/node-(bin|darwin|linux|win)/.test(entry.parentPath))
+  const bytes = files.reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).size, 0)
+  expect(bytes).toBeLessThanOrEqual(25e6)
 })
 
 test("npx runs the bin under the Node.js that came with the package", async () => {

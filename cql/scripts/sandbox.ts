@@ -14,7 +14,7 @@
 // INVARIANT: nothing of a body outlives a call: the globals are frozen, and it is called without `this`.
 // What is not bounded: one operation on a huge value, such as the digits of a number with a million bits, runs to its end.
 // Bodies run on the main thread, one after the other, as everything that answers requests does.
-import type { QuickJSContext, QuickJSHandle, QuickJSRuntime, QuickJSWASMModule } from "quickjs-emscripten"
+import type { QuickJSContext, QuickJSHandle, QuickJSRuntime, QuickJSWASMModule } from "quickjs-emscripten-core"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { JAVA_RUNTIME } from "../java/runtime.ts"

@@ -1,4 +1,4 @@
-// Loads QuickJS (WebAssembly, from the package quickjs-emscripten) without a promise: statements are compiled synchronously,
+// Loads QuickJS (WebAssembly, one build of quickjs-emscripten) without a promise: statements are compiled synchronously,
 // and nothing should wait for an engine that few of them use. Costs about 20 ms, once, at the first use.
 //
 // The package's own loader is asynchronous all the way down, though nothing in it has to wait once the binary is compiled
@@ -8,7 +8,7 @@
 import { readFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { createContext, runInContext } from "node:vm"
-import type { QuickJSWASMModule } from "quickjs-emscripten"
+import type { QuickJSWASMModule } from "quickjs-emscripten-core"
 
 const VARIANT = "@jitl/quickjs-wasmfile-release-sync"
 
@@ -39,7 +39,7 @@ const PAGE_BYTES = 65_536
  * that QuickJS has itself counts hardly anything in this build, since its allocator cannot tell the size of a piece.
  */
 export function loadQuickJs(memoryBytes: number): QuickJSWASMModule {
-  const require = createRequire(createRequire(import.meta.url).resolve("quickjs-emscripten"))
+  const require = createRequire(import.meta.url)
   const engine = instantiate(require, Math.max(Math.floor(memoryBytes / PAGE_BYTES), 256))
   const { QuickJSFFI } = require(`${VARIANT}/ffi`) as { QuickJSFFI: new (engine: object) => object }
   const core = require("quickjs-emscripten-core") as { QuickJSWASMModule: new (engine: object, ffi: object) => QuickJSWASMModule }

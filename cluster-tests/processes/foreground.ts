@@ -1,0 +1,31 @@
+// A command that stays in the foreground, as in a terminal of its own. It ends with its test.
+import { type SpawnOptions, spawn } from "node:child_process"
+import { onTestFinished } from "vitest"
+
+export interface Foreground {
+  /** What it has printed that matched. */
+  readonly ready: string
+  /** Ctrl-C; resolves with the exit code when all its processes have closed their output. */
+  stop(): Promise<number | null>
+}
+
+/** Resolves when it has printed what `ready` matches; rejects with its output when it ends before. */
+export function inForeground(program: string, words: readonly string[], ready: RegExp, options: SpawnOptions = {}): Promise<Foreground> {
+  const child = spawn(program, words, { ...options, detached: true, stdio: ["ignore", "pipe", "pipe"] })
+  const closed = new Promise<number | null>((resolve) => child.once("close", resolve))
+  const stop = (): Promise<number | null> => {
+    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid!, "SIGINT")
+    return closed
+  }
+  onTestFinished(async () => void (await stop()))
+  let printed = ""
+  return new Promise((resolve, reject) => {
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on("data", (text: Buffer) => {
+        const match = ready.exec((printed += String(text)))
+        if (match !== null) resolve({ ready: match[0], stop })
+      })
+    }
+    void closed.then((code) => reject(new Error(`${words.join(" ")} ended (${code}):\n${printed}`)))
+  })
+}
