@@ -12,6 +12,8 @@ import { OPEN } from "./security-settings.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
 
 const PEERS_WAIT_MS = 2000
+/** Nobody can log in before it is made. It takes a majority, whose other nodes may be started only when this one is ready. */
+const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REFUSAL_WAIT_MS = 100
 
@@ -45,7 +47,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   refuse(await refused)
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts)
-  if (parts.logins !== null) await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(PEERS_WAIT_MS)])
+  if (parts.logins !== null) await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
   await openBinary(parts)
   parts.isReady = true
   log.info("Startup complete")

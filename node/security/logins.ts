@@ -124,7 +124,7 @@ export class Logins implements Authenticator {
     const given = settings.superuserPassword
     const password = given ?? random.bytes(18).toString("base64url")
     let saltedHash: string | null = null
-    while (!isStopped()) {
+    while (!isStopped() && metadata.current().roles.roles.length === 0) {
       await metadata.reachedNewest()
       const { roles, rolesEpoch } = metadata.current()
       if (roles.roles.length > 0) return

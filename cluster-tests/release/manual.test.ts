@@ -1,0 +1,39 @@
+// The `sh` and `js` blocks of these pages, typed as they are printed, in a directory that looks like a checkout.
+// REQUIRES: the usual ports of 127.0.0.1 to .3 are free.
+//
+// A command that starts nodes stays in the foreground until the next one does. "# shows TEXT" is looked for in what a command prints.
+import { exec } from "node:child_process"
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs"
+import { resolve } from "node:path"
+import { promisify } from "node:util"
+import { beforeAll, expect, onTestFinished, test } from "vitest"
+import { installPython } from "../clients/python.ts"
+import { type Foreground, inForeground } from "../processes/foreground.ts"
+import { temporaryDirectory } from "../processes/launcher.ts"
+
+const ROOT = resolve(import.meta.dirname, "../..")
+const PAGES = ["getting-started", "coming-from-cassandra", "deployment", "backup", "change-data-capture", "security"]
+
+beforeAll(installPython, 300_000)
+
+test.each(PAGES)("docs/%s.md", async (page) => {
+  const { path: cwd, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  for (const name of ["package.json", "node", "node_modules"]) symlinkSync(`${ROOT}/${name}`, `${cwd}/${name}`)
+  const blocks = [...readFileSync(`${ROOT}/docs/${page}.md`, "utf8").matchAll(/^```(sh|js)\n([^]*?)\n```$/gm)]
+  expect(blocks).not.toEqual([])
+  let nodes: Foreground | null = null
+  for (const [, language, block = ""] of blocks) {
+    if (language === "js") writeFileSync(`${cwd}/example.mjs`, block)
+    // This checkout is installed already.
+    for (const command of language === "js" ? ["node example.mjs"] : block.replace("npm ci && ", "").split(/(?<!\\)\n/)) {
+      if (/npm (start|run node) /.test(command)) {
+        await nodes?.stop()
+        nodes = await inForeground("sh", ["-c", command], /Cluster is ready|Startup complete/, { cwd })
+      } else {
+        const { stdout } = await promisify(exec)(command, { cwd, timeout: 120_000, env: { ...process.env, npm_config_loglevel: "silent" } })
+        expect(stdout, command).toContain(/# shows (.*)$/.exec(command)?.[1] ?? "")
+      }
+    }
+  }
+}, 600_000)
