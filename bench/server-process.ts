@@ -21,9 +21,14 @@ export interface ServerProcess {
   stop(): Promise<void>
 }
 
-/** One node with an empty data directory of its own. `profile`: a directory for its CPU profile; `more`: further options. */
-export async function startNode(address: string, profile: string | null, more: readonly string[] = ["--begin"]): Promise<ServerProcess> {
-  const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
+/**
+ * One node. `profile`: a directory for its CPU profile; `more`: further options; `kept`: its data directory, which stays when it
+ * stops (null: an empty one, which does not).
+ */
+export async function startNode(
+  address: string, profile: string | null, more: readonly string[] = ["--begin"], kept: string | null = null,
+): Promise<ServerProcess> {
+  const directory = kept ?? mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const args = [...profiling(profile), LAUNCHER, "node", "--data", directory, "--address", address, "--admin-address", address, ...more]
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit", "ipc"] })
   let lastLines = ""
@@ -31,7 +36,7 @@ export async function startNode(address: string, profile: string | null, more: r
     lastLines = (lastLines + text).slice(-2000)
   })
   await untilReady(child, (ready) => child.once("message", ready), () => lastLines)
-  return serverAt(address, 9042, child.pid as number, directory, () => stop(child, directory))
+  return serverAt(address, 9042, child.pid as number, directory, () => stop(child, kept === null ? directory : null))
 }
 
 /** The bare protocol server (protocol-canned.ts). */
@@ -74,7 +79,7 @@ function untilReady(child: ChildProcess, onReady: (ready: () => void) => void, l
 }
 
 async function stop(child: ChildProcess, directory: string | null): Promise<void> {
-  if (child.exitCode === null) {
+  if (child.exitCode === null && child.signalCode === null) {
     const ended = new Promise((resolve) => child.once("exit", resolve))
     child.kill("SIGTERM")
     await ended

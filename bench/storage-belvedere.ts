@@ -8,7 +8,7 @@ import { FULL_RANGE, tokenOf } from "../data/token.ts"
 import { RealClock } from "../runtime/real/real-clock.ts"
 import { RealDisk } from "../runtime/real/real-disk.ts"
 import { RealJobs, moduleUrl } from "../runtime/real/real-jobs.ts"
-import { openStore } from "../storage/open-store.ts"
+import { type StoreParts, openStore } from "../storage/open-store.ts"
 import type { Store } from "../storage/store.ts"
 import { type Measure, type StorageWork, inDirectory, inTurns, turn } from "./storage-measure.ts"
 import { benchTable, key, mutationAt, setKey } from "./storage-rows.ts"
@@ -33,15 +33,19 @@ class CopySink implements RowSink {
   partitionEnd(): void {}
 }
 
-export async function withStore<T>(directory: string, table: TableSchema, blockCacheBytes: number, run: (store: Store) => Promise<T>): Promise<T> {
+export function withStore<T>(directory: string, table: TableSchema, blockCacheBytes: number, run: (store: Store) => Promise<T>): Promise<T> {
+  const unflushed = { memtableSpaceBytes: 2 ** 31, commitlogTotalBytes: 2 ** 32 }
+  return withStoreOptions(directory, { tables: [table], ...unflushed, blockCacheBytes, compactionThroughputBytes: 0 }, run)
+}
+
+export async function withStoreOptions<T>(directory: string, options: StoreParts["options"], run: (store: Store) => Promise<T>): Promise<T> {
   const modules = { flush: moduleUrl("../storage/jobs/flush.ts", import.meta.url), compact: moduleUrl("../storage/jobs/compact.ts", import.meta.url) }
   const jobs = new RealJobs({ modules, workerCount: 1 })
   // The store's timers and workers keep no process alive, and there is no socket here that would.
   const alive = setInterval(() => undefined, 1000)
   const store = await openStore({
     disk: new RealDisk(), clock: new RealClock(), jobs, directory: `${directory}/data`, hostId: "00000000-0000-0000-0000-000000000001", clusterName: "bench",
-    options: { tables: [table], memtableSpaceBytes: 2 ** 31, commitlogTotalBytes: 2 ** 32, blockCacheBytes, compactionThroughputBytes: 0 },
-    events: { obligation: () => undefined },
+    options, events: { obligation: () => undefined },
   })
   try {
     return await run(store)

@@ -140,6 +140,8 @@ export interface StoreEvents {
   refreshedAt?(view: TableSchema): number | null
   /** A compaction has ended well. */
   compacted?(record: CompactionRecord): void
+  /** Writes to the table are slowed from now on: its compaction is so many SSTables behind. */
+  writesSlowed?(table: TableSchema, sstablesBehind: number): void
   /** The commit log could not be written or synced or is damaged; or a write was refused because the disk is full, the first of a row. */
   logFailed?(error: Error): void
   /** A data file is damaged, or the disk refused to read or write one. */
@@ -287,5 +289,7 @@ export interface TableStats {
   /** Memtables on their way to the disk. */
   readonly flushing: number
   readonly sstables: number
+  /** By how many those over one token exceed what compaction would leave there. */
+  readonly sstablesBehind: number
   readonly diskBytes: number
 }

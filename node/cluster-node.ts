@@ -81,7 +81,8 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
     clock, disk: faults?.disk ?? new RealDisk(), random: new RealRandom(), listener: new RealByteListener(clientTls(security, log)), openStore,
     jobs: new RealJobs({
       modules: { flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify") }, workerCount: 1,
-      background: { kinds: ["compact", "verify"], workerCount: config.storage.concurrentCompactors },
+      // One more for a small compaction that writers wait for (storage/tables/compactor.ts).
+      background: { kinds: ["compact", "verify"], workerCount: config.storage.concurrentCompactors + 1 },
     }),
     audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
     passwordJobs: new RealJobs({ modules: { password: moduleUrl("./password-job.ts", import.meta.url) }, workerCount: 1 }),

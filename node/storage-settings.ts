@@ -154,6 +154,7 @@ export function storeOptionsOf(settings: StorageSettings): Partial<StoreOptions>
     commitFailurePolicy: settings.commitFailurePolicy,
     diskFailurePolicy: settings.diskFailurePolicy,
     blockCacheBytes: settings.fileCacheSizeBytes,
+    rangeTombstoneCacheBytes: settings.fileCacheSizeBytes,
     concurrentCompactors: settings.concurrentCompactors,
     compactionThroughputBytes: settings.compactionThroughputBytes,
   }

@@ -242,6 +242,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
       obligation: (bytes, position) => views.obligation(bytes, position),
       owed: (table) => views.owed(table), repairedBefore: (table) => repairRecords.knownBefore(table),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
+      writesSlowed: ({ keyspace, name }, behind) => log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
       compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
       failed: failures.backgroundFailed, logFailed: failures.logFailed, diskFailed: failures.diskFailed,
     },

@@ -170,7 +170,7 @@ export class MemoryStore implements LocalStore {
     return Promise.resolve()
   }
   stats(): TableStats {
-    return { memtableRows: 0, memtableBytes: 0, memtablePartitions: 0, flushing: 0, sstables: 0, diskBytes: 0 }
+    return { memtableRows: 0, memtableBytes: 0, memtablePartitions: 0, flushing: 0, sstables: 0, sstablesBehind: 0, diskBytes: 0 }
   }
 
   #table(id: TableId): Table {

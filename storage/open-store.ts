@@ -15,6 +15,7 @@ import { syncDirectory } from "./directory/sync-files.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
 import { Manifest } from "./directory/manifest.ts"
 import { MemorySpace } from "./memtable/memory-space.ts"
+import { TombstoneSpace } from "./merge/range-tombstone-cache.ts"
 import { applyMutation, checkTablesKnown } from "./apply/mutation-apply.ts"
 import { ReadPace } from "./sstable/read-pace.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "./tables/store-options.ts"
@@ -48,7 +49,9 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const space = new MemorySpace(options.memtableSpaceBytes)
     const cache = new BlockCache(options.blockCacheBytes, clock)
     const pace = new ReadPace(clock, options.alwaysWaitForDisk)
-    const tables = new Map(options.tables.filter((table) => table.kind !== "virtual").map((table) => [table.id, new TableStore(table, space)]))
+    const tombstoneSpace = new TombstoneSpace(options.rangeTombstoneCacheBytes)
+    const stored = options.tables.filter((table) => table.kind !== "virtual")
+    const tables = new Map(stored.map((table) => [table.id, new TableStore(table, space, tombstoneSpace)]))
     const wasDropped = droppedTables(options, manifest)
     await forgetDropped(manifest, tables, wasDropped, directory.manifestPath)
     removeOrphans(directory, manifest, (error) => events.failed?.(error))
@@ -70,7 +73,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
       onSegment: () => clock.atTurnEnd(() => files.shortenLog()),
       onFailure: (error) => events.logFailed?.(error),
     })
-    const state = { disk, clock, jobs, events, options, directory, manifest, log, tables, space, cache, pace }
+    const state = { disk, clock, jobs, events, options, directory, manifest, log, tables, space, tombstoneSpace, cache, pace }
     const files = new TableFiles(state)
     const owed = new Map<number, SegmentHold>()
     await replayCommitLog(disk, scanned, {

@@ -13,7 +13,7 @@ import { UnknownTableError } from "./directory/errors.ts"
 import type { VerifiedFile } from "./jobs/verify.ts"
 import { mutationsOf } from "./snapshot-rows.ts"
 import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
-import { optionsOf } from "./tables/compactor.ts"
+import { optionsOf } from "./tables/compaction-inputs.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
@@ -45,8 +45,9 @@ export interface SSTableFigures {
   readonly plainBytes: number
   readonly partitions: number
   readonly tombstones: number
-  /** Of its Bloom filter, in memory. */
+  /** Of its Bloom filter: on the disk, and in memory outside the cache. */
   readonly filterBytes: number
+  readonly filterResidentBytes: number
 }
 
 export class StoreOperations {
@@ -87,16 +88,17 @@ export class StoreOperations {
     await this.#files.ingest(table, rows)
   }
 
-  cacheFigures(): { readonly blocks: CacheFigures; readonly indexBlocks: CacheFigures } {
+  cacheFigures(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheFigures>> {
     const { cache } = this.#state
-    return { blocks: cache.figures, indexBlocks: cache.index.figures }
+    return { blocks: cache.figures, indexBlocks: cache.index.figures, filterBlocks: cache.filters.figures }
   }
 
   /** Of the table's live SSTables. */
   sstableFigures(table: TableId): SSTableFigures[] {
     return this.#table(table).sstables.map(({ bytes, filter, statistics }) => ({
       bytes, spanMicros: Number(BigInt(statistics.maxTimestamp) - BigInt(statistics.minTimestamp)), plainBytes: statistics.plainBytes,
-      partitions: statistics.partitions, tombstones: statistics.tombstones, filterBytes: filter.byteLength,
+      partitions: statistics.partitions, tombstones: statistics.tombstones,
+      filterBytes: filter.storedBytes, filterResidentBytes: filter.residentBytes,
     }))
   }
 

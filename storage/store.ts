@@ -28,7 +28,7 @@ import { DirectReader } from "./read/direct-reader.ts"
 import { NearestReader } from "./read/nearest-reader.ts"
 import { ObservedEntries } from "./read/observed-entries.ts"
 import { bringIn, warm } from "./sstable/missing-blocks.ts"
-import { TableTruncatedError, UnknownTableError } from "./directory/errors.ts"
+import { TableTruncatedError, UnknownTableError, WriteRefusedError } from "./directory/errors.ts"
 import { isKnownEntry } from "./apply/known-entry.ts"
 import { readObligations } from "./log/log-obligations.ts"
 import type { MemorySpace } from "./memtable/memory-space.ts"
@@ -91,6 +91,11 @@ export class Store implements LocalStore {
       return this.#log.last
     }
     if (this.#space.isOverfull) return this.#applyWithRoom(bytes, source, derive, patienceMs)
+    // Entries of views are owed already, and the scrub counts on their being applied at once. Their base table is slowed instead.
+    if (this.#files.throttle.isOn && source !== "view") {
+      const admitted = this.#files.throttle.admit(bytes, patienceMs)
+      if (admitted !== null) return this.#applyLater(admitted, bytes, source, derive)
+    }
     if (hasViews && derive !== null) {
       const waiting = this.#state.pace.shouldWait() ? bringIn((into) => addMissingForDerive(bytes, this.#tables, into)) : null
       if (waiting !== null) return this.#applyLater(this.#loaded(waiting), bytes, source, derive)
@@ -116,6 +121,7 @@ export class Store implements LocalStore {
     const waiting = this.#takeAlong(bytes)
     const { copy } = waiting
     await wait
+    if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
     const left = this.#leftOf(waiting)
     if (left !== copy) return this.#applyRest(left, source, derive)
     if (this.#space.isOverfull) return this.apply(copy, source, derive)
@@ -227,8 +233,8 @@ export class Store implements LocalStore {
     for (const schema of tables) {
       if (schema.kind === "virtual") continue
       const table = this.#tables.get(schema.id)
-      if (table === undefined) this.#tables.set(schema.id, new TableStore(schema, this.#space))
-      else {
+      if (table === undefined) this.#tables.set(schema.id, new TableStore(schema, this.#space, this.#state.tombstoneSpace))
+      else if (table.schema !== schema) {
         table.setSchema(schema)
         this.#files.altered(table)
       }
@@ -271,7 +277,7 @@ export class Store implements LocalStore {
   }
 
   stats(table: TableId): TableStats {
-    const { active, flushing, sstables } = this.#table(table, "statistics")
+    const { active, flushing, sstables, sstablesBehind } = this.#table(table, "statistics")
     const memtables = [active, ...flushing]
     return {
       memtableRows: memtables.reduce((sum, memtable) => sum + memtable.rowCount, 0),
@@ -279,6 +285,7 @@ export class Store implements LocalStore {
       memtablePartitions: memtables.reduce((sum, memtable) => sum + memtable.partitionCount, 0),
       flushing: flushing.length,
       sstables: sstables.length,
+      sstablesBehind,
       diskBytes: sstables.reduce((sum, sstable) => sum + sstable.bytes, 0),
     }
   }

@@ -58,7 +58,7 @@ export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: strin
 
 /** The store has no room for a write now: it has changed nothing. */
 export function isOverload(error: unknown): boolean {
-  return error instanceof Error && error.name === "MemtablesFullError"
+  return error instanceof Error && (error.name === "MemtablesFullError" || error.name === "CompactionBehindError")
 }
 
 /**

@@ -121,6 +121,7 @@ function tableFamilies(system: SystemSource, { local, requests, storage }: NodeA
     { name: "cassandra_table_operation_latency_seconds", type: "summary", help: "How long this node's own storage took.", ...latencies((id) => local.of(id)?.latencies) },
     { name: "cassandra_table_coordinator_latency_seconds", type: "summary", help: "How long clients' requests took that this node coordinated.", ...latencies((id) => requests().of(id)) },
     gauge("cassandra_table_live_sstables", "Files of the table.", ({ stats }) => stats.sstables),
+    gauge("belvedere_table_sstables_behind", "SSTables over one token beyond what compaction would leave.", ({ stats }) => stats.sstablesBehind),
     gauge("cassandra_table_live_disk_space_bytes", "Bytes of its files.", ({ stats }) => stats.diskBytes),
     gauge("cassandra_table_memtable_live_bytes", "Bytes in memory that are not in files yet.", ({ stats }) => stats.memtableBytes),
     gauge("cassandra_table_pending_flushes", "Memtables on their way to the disk.", ({ stats }) => stats.flushing),

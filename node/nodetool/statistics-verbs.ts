@@ -22,6 +22,7 @@ interface TableStats {
   readonly rowsPerRead: Spread
   readonly tombstonesPerRead: Spread
   readonly filterBytes: number
+  readonly filterResidentBytes: number
   readonly pendingFlushes: number
 }
 
@@ -71,7 +72,7 @@ function linesOf(table: TableStats): Line[] {
     ["Space used (live)", "space_used_live", table.liveBytes, "bytes"],
     ["Space used (total)", "space_used_total", table.liveBytes, "bytes"],
     ["Space used by snapshots (total)", "space_used_by_snapshots_total", table.snapshotBytes, "bytes"],
-    ["Off heap memory used (total)", "off_heap_memory_used_total", table.memtableBytes + table.filterBytes, "bytes"],
+    ["Off heap memory used (total)", "off_heap_memory_used_total", table.memtableBytes + table.filterResidentBytes, "bytes"],
     ["SSTable Compression Ratio", "sstable_compression_ratio", (table.compressionRatio ?? -1).toFixed(5)],
     ["Number of partitions (estimate)", "number_of_partitions_estimate", table.partitions],
     ["Memtable cell count", "memtable_cell_count", table.memtableRows],
@@ -84,7 +85,7 @@ function linesOf(table: TableStats): Line[] {
     ["Local read/write ratio", "local_read_write_ratio", (table.writes === 0 ? 0 : table.reads / table.writes).toFixed(5)],
     ["Pending flushes", "pending_flushes", table.pendingFlushes],
     ["Bloom filter space used", "bloom_filter_space_used", table.filterBytes, "bytes"],
-    ["Bloom filter off heap memory used", "bloom_filter_off_heap_memory_used", table.filterBytes, "bytes"],
+    ["Bloom filter off heap memory used", "bloom_filter_off_heap_memory_used", table.filterResidentBytes, "bytes"],
     ["Average live cells per slice (last five minutes)", "average_live_cells_per_slice_last_five_minutes", rowsPerRead.mean],
     ["Maximum live cells per slice (last five minutes)", "maximum_live_cells_per_slice_last_five_minutes", rowsPerRead.max],
     ["Average tombstones per slice (last five minutes)", "average_tombstones_per_slice_last_five_minutes", tombstonesPerRead.mean],

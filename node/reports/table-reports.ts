@@ -78,6 +78,7 @@ function tableStats({ system, storage }: ReportParts, table: TableSchema): Repor
     partitions: sum((sstable) => sstable.partitions) + system.stats(table.id).memtablePartitions, memtableRows, memtableBytes,
     reads: countOf(reads), readMeanMicros: spreadOf(reads).mean, writes: countOf(writes), writeMeanMicros: spreadOf(writes).mean,
     rowsPerRead: spreadOf(rows), tombstonesPerRead: spreadOf(tombstones), filterBytes: sum((sstable) => sstable.filterBytes),
+    filterResidentBytes: sum((sstable) => sstable.filterResidentBytes),
     droppableTombstones: sum((sstable) => sstable.tombstones), pendingFlushes: system.stats(table.id).flushing,
   }
 }

@@ -9,8 +9,8 @@ const BYTES_PER_MEBIBYTE = 1024 * 1024
 
 /** Cassandra's `chunks` is its cache of blocks; it has none for the blocks of indexes. Rates are left out: nobody samples them. */
 export function cachesRows({ storage }: NodeActivity): SystemRow[] {
-  const { blocks, indexBlocks } = storage.cacheFigures()
-  return [cacheRow("chunks", blocks), cacheRow("index_blocks", indexBlocks)]
+  const { blocks, indexBlocks, filterBlocks } = storage.cacheFigures()
+  return [cacheRow("chunks", blocks), cacheRow("filter_blocks", filterBlocks), cacheRow("index_blocks", indexBlocks)]
 }
 
 function cacheRow(name: string, { capacityBytes, bytes, entries, hits, requests }: CacheFigures): SystemRow {

@@ -10,6 +10,7 @@ import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { VIEW_MESSAGE_MAX_AGE_MS } from "../../data/view-message-age.ts"
 import { MemorySpace } from "../memtable/memory-space.ts"
+import { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
 import { TableStore } from "../tables/table-store.ts"
 import { COLUMN, mutationOf, testTable } from "../testing.ts"
 import { takeFence } from "../tables/purge-fence.ts"
@@ -162,7 +163,7 @@ describe("F3", () => {
   test("nothing goes while a message that was received in time still waits for room", async () => {
     const rig = await new StoreRig([view]).open()
     await rig.pass(1000)
-    const table = new TableStore(view, new MemorySpace(1 << 20))
+    const table = new TableStore(view, new MemorySpace(1 << 20), new TombstoneSpace(0))
     const fence = (longestWaitMs: number): unknown =>
       takeFence({ table, inputs: [], options: optionsOf("SizeTiered"), nowSeconds: rig.nowSeconds, longestWaitMs, events: { obligation: () => undefined } })
     expect(fence(VIEW_MESSAGE_MAX_AGE_MS - 1)).not.toBeNull()

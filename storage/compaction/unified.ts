@@ -31,7 +31,7 @@ function fanOut(scaling: number): number {
   return scaling < 0 ? 2 - scaling : 2 + scaling
 }
 /** So many tables over one token are merged. */
-function threshold(scaling: number): number {
+export function threshold(scaling: number): number {
   return scaling <= 0 ? 2 : 2 + scaling
 }
 export function scalingOfLevel(level: number, options: UnifiedOptions): number {

@@ -72,6 +72,14 @@ export class MemtablesFullError extends WriteRefusedError {
   }
 }
 
+/** Writers are slowed because compaction does not keep up, and more of them wait than can be taken in time. */
+export class CompactionBehindError extends WriteRefusedError {
+  override readonly name = "CompactionBehindError"
+  constructor(sstables: number) {
+    super(`compaction is ${sstables} SSTables behind, and writes come faster than they are admitted`)
+  }
+}
+
 /** The disk refused because something is used up. It has not failed: the same may succeed later. */
 export function isUsedUp(error: unknown): error is DiskError {
   return error instanceof DiskError && ["ENOSPC", "EDQUOT", "EMFILE", "ENFILE"].includes(error.code)

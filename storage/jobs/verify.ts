@@ -56,6 +56,7 @@ function verifyFile(disk: Disk, table: TableSchema, path: string): VerifiedFile 
       order.block(sstable.block(index), sstable.index.blockOffset(index))
       blocks++
     }
+    sstable.filter.verify()
     return { path, bytes: sstable.bytes, blocks, problem: null }
   } catch (error) {
     if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError || error instanceof DiskError)) throw error

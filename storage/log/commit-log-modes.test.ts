@@ -209,8 +209,8 @@ test("a log that is larger than the memtables may be is replayed through SSTable
 test("many tables share the bound of the memtables: writes wait, none hangs, and the bound holds", async () => {
   const machine = new Machine()
   const tables = Array.from({ length: 60 }, (_, index) => testTable({ id: 1000 + index }))
-  // A table with one row holds 4 KiB: all of them are three times the bound.
-  const limit = 75_000
+  // A table with one row holds 1 KiB: all of them are three times the bound.
+  const limit = 25_000
   const store = await machine.open({ tables, memtableSpaceBytes: limit, commitlogSegmentBytes: 256 << 10 })
   let largest = 0
   let waits = 0

@@ -9,6 +9,7 @@ import { SlabArena } from "./slab.ts"
 import { addFragments, hasRangeTombstones, partitionDeletion, staticRow } from "./memtable.ts"
 import { Fragments } from "../merge/row-merge.ts"
 import { COLUMN, clusteringOf, rowOf, testTable } from "../testing.ts"
+import { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
 import { TableStore } from "../tables/table-store.ts"
 
 const ROWS = 8_000
@@ -25,7 +26,7 @@ function fill(table: TableStore): void {
 
 test("the memtable after the next one lies where the first one lay, and knows nothing of it", () => {
   const space = new MemorySpace(64 << 20)
-  const table = new TableStore(testTable(), space)
+  const table = new TableStore(testTable(), space, new TombstoneSpace(0))
   fill(table)
   const used = space.bytes
   table.forget(table.switchMemtable())
@@ -52,7 +53,7 @@ test("a memtable in memory that is full of something else has what is put into i
     }
   }
   const before = space.freeBytes
-  const { active } = new TableStore(testTable(), space)
+  const { active } = new TableStore(testTable(), space, new TombstoneSpace(0))
   for (const part of ["a", "b", "c"]) {
     const key = Buffer.from(part)
     const partition = active.findOrCreate(...tokenPairOf(part), key, 0, 1)

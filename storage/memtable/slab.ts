@@ -3,7 +3,7 @@
 // is named by its address, a positive 31-bit integer: the slab's index above, the offset in units of 8 bytes below.
 // Shared memory, so that the flush reads the same bytes from a worker thread without a copy.
 //
-// The first slabs are small, so that a table with three rows costs 4 KiB; a record larger than a slab gets one of its own, of a size
+// The first slabs are small, so that a table with three rows costs 1 KiB; a record larger than a slab gets one of its own, of a size
 // that others have too: it can only be used again for one of the same size.
 // Address 0 is never given out: it means "none" in every link.
 import { Buffer } from "../../runtime/pure.ts"
@@ -14,7 +14,7 @@ const UNIT_SHIFT = 3
 const SLAB_SHIFT = 17
 const UNIT_MASK = (1 << SLAB_SHIFT) - 1
 export const SLAB_BYTES = UNIT_BYTES << SLAB_SHIFT
-const FIRST_SLAB_BYTES = SLAB_BYTES / 256
+const FIRST_SLAB_BYTES = SLAB_BYTES / 1024
 
 export class SlabArena {
   /** By slab index: the same memory as bytes and as native 32-bit integers. */

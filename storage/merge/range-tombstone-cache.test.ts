@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { disjointRangeTombstones } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { PartitionSource } from "./partition-source.ts"
-import { RangeTombstoneCache } from "./range-tombstone-cache.ts"
+import { RangeTombstoneCache, TombstoneSpace } from "./range-tombstone-cache.ts"
 import { clusteringOf, deletionAt, testTable } from "../testing.ts"
 
 const TABLE = testTable()
@@ -41,7 +41,7 @@ function check(cache: RangeTombstoneCache, sources: readonly Source[], deletion:
 }
 
 test("the same list is not made twice, and takes on what comes", () => {
-  const cache = new RangeTombstoneCache()
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const sources = [manyOf(1), manyOf(2)]
   for (let round = 0; round < 20; round++) {
     check(cache, sources)
@@ -52,7 +52,7 @@ test("the same list is not made twice, and takes on what comes", () => {
 })
 
 test("another era, another deletion or another source: made anew", () => {
-  const cache = new RangeTombstoneCache()
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const sources = [manyOf(5)]
   check(cache, sources)
   sources[0]!.era++
@@ -69,7 +69,7 @@ test("another era, another deletion or another source: made anew", () => {
 })
 
 test("what a new source has is added", () => {
-  const cache = new RangeTombstoneCache()
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const old = manyOf(5)
   check(cache, [old])
   const young = new Source()
@@ -81,7 +81,7 @@ test("what a new source has is added", () => {
 })
 
 test("lists have bytes of their own", () => {
-  const cache = new RangeTombstoneCache()
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const source = manyOf(1)
   check(cache, [source])
   const expected = disjointRangeTombstones(source.tombstones.map((each) => ({ ...each, start: Buffer.from(each.start), end: Buffer.from(each.end) })), null, TABLE.compareClustering)
@@ -93,7 +93,7 @@ test("lists have bytes of their own", () => {
 })
 
 test("short lists and lists of too many partitions are not kept", () => {
-  const cache = new RangeTombstoneCache()
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const short = new Source()
   short.tombstones.push(tombstone(1, 2, 3))
   check(cache, [short])
@@ -107,4 +107,26 @@ test("short lists and lists of too many partitions are not kept", () => {
   cache.clear()
   check(cache, [first])
   expect(first.wholeReads).toBe(3)
+})
+
+test("all tables share one budget, also with lists that grow; the list used longest ago goes", () => {
+  const space = new TombstoneSpace(1 << 20)
+  const [busy, idle] = [manyOf(1), manyOf(1)]
+  const caches = Array.from({ length: 30 }, () => new RangeTombstoneCache(space))
+  const [ofBusy, ofIdle, ...others] = caches as [RangeTombstoneCache, RangeTombstoneCache, ...RangeTombstoneCache[]]
+  check(ofIdle, [idle])
+  for (const cache of others) {
+    check(ofBusy, [busy])
+    check(cache, [manyOf(1)])
+    expect(space.bytes).toBeLessThanOrEqual(space.limitBytes)
+  }
+  check(ofIdle, [idle])
+  expect([busy.wholeReads, idle.wholeReads]).toEqual([1, 2])
+  for (let from = 100_000; from < 112_000; from += 3) busy.tombstones.push(tombstone(from, from + 1, 5))
+  check(ofBusy, [busy])
+  check(ofBusy, [busy])
+  expect(busy.wholeReads).toBe(2)
+  check(ofIdle, [idle])
+  for (const cache of caches) cache.clear()
+  expect(space.bytes).toBe(0)
 })

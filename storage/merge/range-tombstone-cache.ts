@@ -4,8 +4,8 @@
 // 1. What a list was made of is told by the stamps of its sources (partition-source.ts) and the partition's deletion. The same
 //    stamps: the list as it is. Some more since, in one of the sources or in a new one: these are added, where they belong.
 // 2. Anything else, as after a flush, makes it anew.
-// 3. The lists have bytes of their own, since blocks and slabs go their ways. A few partitions are kept, with so many
-//    tombstones together (some 300 bytes each).
+// 3. The lists have bytes of their own, since blocks and slabs go their ways. A few partitions of a table are kept. All tables
+//    share one budget, from which the list used longest ago goes first.
 //
 // Partitions with few range tombstones are not kept: making their list costs less than looking for it.
 import { Buffer } from "../../runtime/pure.ts"
@@ -16,12 +16,48 @@ import type { PartitionSource, TombstoneStamp } from "./partition-source.ts"
 
 const FEW = 256
 const MOST_LISTS = 4
-const MOST_TOMBSTONES = 500_000
+/** The objects of one, without the bytes of its bounds. */
+const TOMBSTONE_BYTES = 300
 
 interface CachedList {
   stamps: readonly TombstoneStamp[]
   readonly deletion: Deletion | null
   readonly tombstones: RangeTombstone[]
+  /** As counted in the space. */
+  bytes: number
+  /** The lists of its table, itself among them. */
+  readonly home: Set<CachedList>
+}
+
+/** The budget of all range tombstone caches of a store. */
+export class TombstoneSpace {
+  bytes = 0
+  readonly limitBytes: number
+  /** The one used last is the last, here and in each home. */
+  readonly #lists = new Set<CachedList>()
+
+  constructor(limitBytes: number) {
+    this.limitBytes = limitBytes
+  }
+
+  /** The list was just used, and has so many bytes now. */
+  keep(list: CachedList, bytes: number): void {
+    this.drop(list)
+    list.bytes = bytes
+    this.bytes += bytes
+    this.#lists.add(list)
+    list.home.add(list)
+    for (const oldest of list.home) if (list.home.size > MOST_LISTS) this.drop(oldest)
+    for (const oldest of this.#lists) {
+      if (this.bytes <= this.limitBytes) break
+      this.drop(oldest)
+    }
+  }
+
+  drop(list: CachedList): void {
+    if (this.#lists.delete(list)) this.bytes -= list.bytes
+    list.home.delete(list)
+  }
 }
 
 /** As `disjointRangeTombstones`, of all sources. */
@@ -32,34 +68,38 @@ export function disjointTombstonesOf(sources: readonly PartitionSource[], deleti
 }
 
 export class RangeTombstoneCache {
-  /** The one used last is the last. */
-  readonly #lists: CachedList[] = []
+  readonly #space: TombstoneSpace
+  readonly #lists = new Set<CachedList>()
+
+  constructor(space: TombstoneSpace) {
+    this.#space = space
+  }
 
   /** The disjoint range tombstones of the sources, valid until the next call. REQUIRES: each has some. */
   of(sources: readonly PartitionSource[], deletion: Deletion | null, table: TableSchema): readonly RangeTombstone[] {
-    if (this.#lists.length > 0) {
+    if (this.#lists.size > 0) {
       const stamps = sources.map((source) => source.tombstoneStamp)
-      const index = this.#lists.findIndex((list) => sameDeletion(list.deletion, deletion) && areOfOne(list.stamps, stamps))
-      if (index >= 0) return this.#bring(index, sources, stamps, table)
+      for (const list of this.#lists) {
+        if (sameDeletion(list.deletion, deletion) && areOfOne(list.stamps, stamps)) return this.#bring(list, sources, stamps, table)
+      }
     }
     const tombstones = disjointTombstonesOf(sources, deletion, table)
-    if (tombstones.length < FEW || tombstones.length > MOST_TOMBSTONES) return tombstones
-    const list = { stamps: sources.map((source) => source.tombstoneStamp), deletion, tombstones: tombstones.map(ownTombstone) }
-    this.#lists.push(list)
-    let total = this.#lists.reduce((sum, each) => sum + each.tombstones.length, 0)
-    while (this.#lists.length > MOST_LISTS || total > MOST_TOMBSTONES) total -= this.#lists.shift()?.tombstones.length ?? 0
+    if (tombstones.length < FEW) return tombstones
+    const bytes = bytesOf(tombstones)
+    if (bytes > this.#space.limitBytes) return tombstones
+    const stamps = sources.map((source) => source.tombstoneStamp)
+    const list = { stamps, deletion, tombstones: tombstones.map(ownTombstone), bytes, home: this.#lists }
+    this.#space.keep(list, bytes)
     return list.tombstones
   }
 
   clear(): void {
-    this.#lists.length = 0
+    for (const list of this.#lists) this.#space.drop(list)
   }
 
   /** Adds what is new to the list. */
-  #bring(index: number, sources: readonly PartitionSource[], stamps: readonly TombstoneStamp[], table: TableSchema): readonly RangeTombstone[] {
-    const list = this.#lists[index] as CachedList
-    this.#lists.splice(index, 1)
-    this.#lists.push(list)
+  #bring(list: CachedList, sources: readonly PartitionSource[], stamps: readonly TombstoneStamp[], table: TableSchema): readonly RangeTombstone[] {
+    let { bytes } = list
     stamps.forEach((stamp, at) => {
       const source = sources[at] as PartitionSource
       const known = list.stamps.find((older) => isSame(older, stamp))
@@ -67,10 +107,17 @@ export class RangeTombstoneCache {
       if (known === undefined) source.addRangeTombstones(newest)
       else if (known.count < stamp.count) source.addNewestRangeTombstones(newest, stamp.count - known.count)
       for (const tombstone of newest) addDisjoint(list.tombstones, ownTombstone(tombstone), list.deletion, table.compareClustering)
+      // Each may have cut an older one in two.
+      bytes += 2 * bytesOf(newest)
     })
     list.stamps = stamps
+    this.#space.keep(list, bytes)
     return list.tombstones
   }
+}
+
+function bytesOf(tombstones: readonly RangeTombstone[]): number {
+  return tombstones.reduce((sum, { start, end }) => sum + TOMBSTONE_BYTES + start.length + end.length, 0)
 }
 
 function ownTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): RangeTombstone {

@@ -33,7 +33,7 @@ const textOf = (index: number): string => String(index % 10).repeat(1000 + (inde
 test("what is cached is what was put, however often it moves; what is used stays", async () => {
   const clock = new SimulatedClock()
   const cache = new BlockCache(CAPACITY, clock)
-  const file = new CachedFile<TestBlock>(2000)
+  const file = new CachedFile<TestBlock>()
   let hits = 0
   for (let index = 1; index < 2000; index++) {
     put(cache, file, index, textOf(index))
@@ -62,7 +62,7 @@ test("what is cached is what was put, however often it moves; what is used stays
 test("bytes that a reader looks at stay until its turn of the event loop ends", async () => {
   const clock = new SimulatedClock()
   const cache = new BlockCache(CAPACITY, clock)
-  const file = new CachedFile<TestBlock>(3000)
+  const file = new CachedFile<TestBlock>()
   const first = put(cache, file, 0, "first".repeat(100))
   for (let index = 1; index < 1000; index++) put(cache, file, index, textOf(index))
   expect(cache.get(file, 0)).toBe(null)
@@ -77,7 +77,7 @@ test("bytes that a reader looks at stay until its turn of the event loop ends", 
 
 test("without a clock no slab is filled twice", () => {
   const cache = new BlockCache(CAPACITY)
-  const file = new CachedFile<TestBlock>(3000)
+  const file = new CachedFile<TestBlock>()
   const blocks = Array.from({ length: 3000 }, (_, index) => put(cache, file, index, textOf(index)))
   blocks.forEach((block, index) => expect(block.content === textOf(index)).toBe(true))
   expect(cache.bytes).toBeLessThanOrEqual(CAPACITY)
@@ -85,7 +85,7 @@ test("without a clock no slab is filled twice", () => {
 
 test("a block larger than a slab, and one larger than the cache", () => {
   const cache = new BlockCache(CAPACITY)
-  const file = new CachedFile<TestBlock>(10)
+  const file = new CachedFile<TestBlock>()
   put(cache, file, 0, "small")
   put(cache, file, 1, "l".repeat(100_000))
   put(cache, file, 2, "x".repeat(2 * CAPACITY))
@@ -97,8 +97,8 @@ test("a block larger than a slab, and one larger than the cache", () => {
 
 test("a forgotten file leaves the others what they have, and its room", () => {
   const cache = new BlockCache(CAPACITY)
-  const kept = new CachedFile<TestBlock>(10)
-  const gone = new CachedFile<TestBlock>(100)
+  const kept = new CachedFile<TestBlock>()
+  const gone = new CachedFile<TestBlock>()
   put(cache, kept, 0, "kept")
   for (let index = 0; index < 60; index++) put(cache, gone, index, textOf(index))
   const before = cache.bytes

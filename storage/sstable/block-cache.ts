@@ -1,8 +1,8 @@
 // Blocks of SSTables in memory, up to a number of bytes. They lie one behind the other in slabs; when the slabs are full
 // the oldest is emptied: of its blocks those that were used since they came (at most half a slab of them) move to the
-// new slab, the others are let go. A file keeps an array of its blocks, so that a hit is one array access and a mark.
+// new slab, the others are let go. A file keeps a map of those of its blocks that are here: the others cost no memory.
 //
-// Reading a block into the cache allocates nothing but a small object: the reader asks `reserve` for room, writes the
+// Reading a block into the cache allocates nothing but two small objects: the reader asks `reserve` for room, writes the
 // bytes there, and says `put`. With an array buffer for every block the collector had as much to do as the
 // decompressor.
 //
@@ -24,14 +24,15 @@ export interface CachedBlock {
 
 /** The cached blocks of one file, by index. */
 export class CachedFile<Block extends CachedBlock = CachedBlock> {
-  readonly blocks: (Block | null)[]
-  /** Marks of use, by index. */
-  readonly used: Uint8Array
+  readonly entries = new Map<number, Entry<Block>>()
+}
 
-  constructor(blockCount: number) {
-    this.blocks = new Array<Block | null>(blockCount).fill(null)
-    this.used = new Uint8Array(blockCount)
-  }
+interface Entry<Block extends CachedBlock = CachedBlock> {
+  readonly file: CachedFile<Block>
+  readonly index: number
+  /** Null: it has left `file`, and its room in the slab is dead. */
+  block: Block | null
+  isUsed: boolean
 }
 
 const SMALLEST_SLAB_BYTES = 16 << 10
@@ -44,6 +45,7 @@ const FREE_SLABS = 2
 /** A walk through all levels of the index for every read would be wasted on a cache that holds none of it. */
 const SMALLEST_INDEX_CACHE_BYTES = 1 << 20
 const INDEX_SHARE = 8
+const FILTER_SHARE = 2
 
 /** For people: blocks found among those asked for since the start. */
 export interface CacheFigures {
@@ -57,9 +59,7 @@ export interface CacheFigures {
 class Slab {
   readonly bytes: Buffer
   filled = 0
-  /** What lies in it: parallel arrays. */
-  readonly files: CachedFile[] = []
-  readonly indexes: number[] = []
+  readonly entries: Entry[] = []
 
   constructor(bytes: Buffer) {
     this.bytes = bytes
@@ -94,24 +94,40 @@ export class BlockCache {
   }
   get figures(): CacheFigures {
     let entries = 0
-    for (const slab of this.#slabs) for (let at = 0; at < slab.files.length; at++) if (isIn(slab, slab.files[at] as CachedFile, slab.indexes[at] as number)) entries++
+    for (const slab of this.#slabs) for (const { block } of slab.entries) if (block !== null) entries++
     return { capacityBytes: this.#capacityBytes, bytes: this.#bytes, entries, hits: this.#hits, requests: this.#hits + this.#misses }
   }
   /** A cache of its own for the index blocks of the same files: many blocks that are read once must not push them out. */
   get index(): BlockCache {
-    this.#index ??= new BlockCache(Math.max(Math.floor(this.#capacityBytes / INDEX_SHARE), SMALLEST_INDEX_CACHE_BYTES), this.#clock)
-    return this.#index
+    return (this.#index ??= this.#sibling(INDEX_SHARE))
   }
   #index: BlockCache | null = null
+  /** And one for their filter blocks. */
+  get filters(): BlockCache {
+    return (this.#filters ??= this.#sibling(FILTER_SHARE))
+  }
+  #filters: BlockCache | null = null
+
+  #sibling(share: number): BlockCache {
+    return new BlockCache(Math.max(Math.floor(this.#capacityBytes / share), SMALLEST_INDEX_CACHE_BYTES), this.#clock)
+  }
+
+  /** Room for stored bytes on their way into the cache, valid until the next call. */
+  staging(size: number): Buffer {
+    if (this.#staging.length < size) this.#staging = Buffer.allocUnsafeSlow(size)
+    return this.#staging.subarray(0, size)
+  }
+  #staging = Buffer.alloc(0)
 
   get<Block extends CachedBlock>(file: CachedFile<Block>, index: number): Block | null {
-    const block = file.blocks[index] as Block | null
-    if (block === null) this.#misses++
-    else {
-      file.used[index] = 1
-      this.#hits++
+    const entry = file.entries.get(index)
+    if (entry === undefined) {
+      this.#misses++
+      return null
     }
-    return block
+    entry.isUsed = true
+    this.#hits++
+    return entry.block
   }
 
   /** Makes room for a block: `reservedBytes` at `reservedAt`. It is kept only when `put` follows before anything else is reserved. */
@@ -129,17 +145,21 @@ export class BlockCache {
   put<Block extends CachedBlock>(file: CachedFile<Block>, index: number, block: Block): void {
     const slab = this.#slab
     slab.filled += block.size
-    slab.files.push(file as unknown as CachedFile)
-    slab.indexes.push(index)
-    file.blocks[index] = block
-    file.used[index] = 0
+    // Two reads that waited for the same block both bring it.
+    const older = file.entries.get(index)
+    if (older !== undefined) older.block = null
+    const entry = { file, index, block, isUsed: false }
+    slab.entries.push(entry)
+    file.entries.set(index, entry)
   }
 
   /** Lets go of all blocks of a file that is gone. Slabs in which nothing is left are free at once, the room in others when their turn comes. */
   forget<Block extends CachedBlock>(file: CachedFile<Block>): void {
-    file.blocks.fill(null)
+    if (file.entries.size === 0) return
+    for (const entry of file.entries.values()) entry.block = null
+    file.entries.clear()
     this.#slabs = this.#slabs.filter((slab) => {
-      const isInUse = slab.files.some((other, at) => isIn(slab, other, slab.indexes[at] as number))
+      const isInUse = slab.entries.some(({ block }) => block !== null)
       if (!isInUse) this.#empty(slab)
       return isInUse
     })
@@ -175,27 +195,19 @@ export class BlockCache {
   }
 }
 
-function isIn(slab: Slab, file: CachedFile, index: number): boolean {
-  const block = file.blocks[index]
-  return block !== null && block !== undefined && block.bytes === slab.bytes
-}
-
 /** Copies blocks that were used to the new slab, until `room` of it is taken; the others are gone. */
 function moveUsed(from: Slab, to: Slab, room: number): void {
-  for (let at = 0; at < from.files.length; at++) {
-    const file = from.files[at] as CachedFile
-    const index = from.indexes[at] as number
-    const block = file.blocks[index] as CachedBlock | null
-    if (block === null || block.bytes !== from.bytes) continue
-    if (file.used[index] === 0 || to.filled + block.size > room) {
-      file.blocks[index] = null
+  for (const entry of from.entries) {
+    const { block } = entry
+    if (block === null) continue
+    if (!entry.isUsed || to.filled + block.size > room) {
+      entry.file.entries.delete(entry.index)
       continue
     }
     block.bytes.copy(to.bytes, to.filled, block.start, block.start + block.size)
-    file.blocks[index] = block.movedTo(to.bytes, to.filled)
-    file.used[index] = 0
-    to.files.push(file)
-    to.indexes.push(index)
+    entry.block = block.movedTo(to.bytes, to.filled)
+    entry.isUsed = false
+    to.entries.push(entry)
     to.filled += block.size
   }
 }

@@ -3,8 +3,11 @@ import { DiskError } from "../../runtime/disk.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import type { MissingBlock, SSTable } from "./sstable.ts"
 
-/** A block is found by way of index blocks: one for where the partition starts, one for where it ends, one for a slice. What is still missing then is read when it comes. */
-const MOST_ROUNDS = 4
+/**
+ * A block is found by way of a filter block and index blocks: one for where the partition starts, one for where it ends, one for a
+ * slice. What is still missing then is read when it comes.
+ */
+const MOST_ROUNDS = 5
 
 /** `find` adds what is missing, and is asked again when that is there. Null: nothing is. Rejects with CorruptFileError or DiskError. */
 export function bringIn(find: (into: MissingBlock[]) => void): Promise<void> | null {

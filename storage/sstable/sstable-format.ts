@@ -1,17 +1,22 @@
 // The SSTable: an immutable file with the partitions of one table in token order (then by key, unsigned bytes).
-// Big-endian. Version 2.
+// Big-endian. Version 3.
 //
 //   file header   u32 magic "BLVt", u8 version, 3×u8 0
-//   blocks        one behind the other; behind every 128 of them (and the last) their index block
+//   blocks        one behind the other; behind every 128 of them (and the last) their index block; behind the block
+//                 in which 4,096 more partitions have begun, their filter block
 //   summary       u32 crc of the rest, then an index entry for each index block, in the form of an index block
-//   filter        u32 crc of the rest, u8 hashes, 3×u8 0, then the bits (bloom-filter.ts)
+//   filter        u32 crc of the rest, then the filter of the partitions behind the last filter block, in the form of one
 //   statistics    u32 crc of the rest, JSON (SSTableStatistics)
 //   dictionary    u32 crc of the rest, the last 4 KiB of the first block; all blocks with codec 5 were compressed with it
+//   filter directory   u32 crc of the rest, then for each filter block: i64 its last token, u64 offset, u32 storedSize. Absent
+//                 (offset and length 0) when there is no filter block
 //   footer        80 bytes: { u64 offset, u32 length } of summary, filter and statistics; u32 blocks; u64 fileSize;
-//                 { u64 offset, u32 length } of the dictionary; 12×u8 0; u32 crc of the bytes before it in the footer; u32 magic "BLVt"
+//                 { u64 offset, u32 length } of dictionary and filter directory; u32 crc of the bytes before it in the footer; u32 magic "BLVt"
 //
 //   stored block  u32 crc of the rest, u32 size of the block, u8 codec (0: none, 1: LZ4, 2: Snappy, 3: zlib, 4: Zstandard,
-//                 5: LZ4 with the dictionary), u24 room that a reader needs behind it, the block's bytes; blocks and index blocks alike
+//                 5: LZ4 with the dictionary), u24 room that a reader needs behind it, the block's bytes; all kinds of blocks alike
+//
+//   filter block  u8 hashes, 3×u8 0, then the bits (bloom-filter.ts)
 //
 //   block         entries, then u16 how many, u16 how many of them are partition headers. A block is closed when its
 //                 entries reach a size that the table's compression options say (sstable-codec.ts; 4 KiB unless
@@ -40,21 +45,25 @@
 //
 // The file is written under another name, synced, renamed, and its directory synced: under its own name it is whole.
 //
-// Versions: 2 this one; 1 had one index, in memory as a whole, and is refused, as a newer one is. A worked example is
-// testdata/sstable.hex.
-// What is bad about it: the filter is in memory while the file is open (1.25 bytes a partition), with the summary (0.01 %
-// of the data); an index entry repeats the whole key; range tombstones of a partition stand in front of its rows, so that
+// Versions: 3 this one; 2 has no filter blocks, so that its whole filter is in memory, and is read; 1 had one index, in memory as a
+// whole, and is refused, as a newer one is. A worked example is testdata/sstable.hex.
+// What is bad about it: the summary and the filter directory are in memory while the file is open (0.025 % of a file of small
+// rows); an index entry repeats the whole key; range tombstones of a partition stand in front of its rows, so that
 // a page from the middle of a partition with very many of them reads them all; a block that is damaged takes its neighbours
 // in it along, an index block half a megabyte of them.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 
-export const SSTABLE_VERSION = 2
+export const SSTABLE_VERSION = 3
+const OLDEST_VERSION = 2
 export const SSTABLE_MAGIC = 0x424c5674
 export const FILE_HEADER_BYTES = 8
 export const FOOTER_BYTES = 80
 /** Blocks for each index block. */
 export const INDEX_FANOUT = 128
+/** Partitions for each filter block, at least: 5 KB at one false positive in a hundred. */
+export const FILTER_PARTITIONS = 4096
+export const FILTER_ENTRY_BYTES = 20
 export const PARTITION_FLAG = 0x80
 export const PARTITION_DELETED_FLAG = 0x81
 export const PARTITION_HEADER_BYTES = 8
@@ -102,6 +111,7 @@ export interface Footer {
   readonly filter: Section
   readonly statistics: Section
   readonly dictionary: Section
+  readonly filterDirectory: Section
   readonly blocks: number
 }
 
@@ -112,26 +122,27 @@ export function encodeFileHeader(): Buffer {
   return header
 }
 
-/** Null when it is the header of an SSTable of this version, else what it is. */
+/** Null when it is the header of an SSTable that this version reads, else what it is. */
 export function checkFileHeader(bytes: Buffer): "damaged" | "newer" | "older" | null {
   if (bytes.length < FILE_HEADER_BYTES || bytes.readUInt32BE(0) !== SSTABLE_MAGIC) return "damaged"
   const version = bytes[4] as number
-  if (version === SSTABLE_VERSION) return null
+  if (version >= OLDEST_VERSION && version <= SSTABLE_VERSION) return null
   return version > SSTABLE_VERSION ? "newer" : "older"
 }
 
 export function encodeFooter(footer: Footer, fileSize: number): Buffer {
   const bytes = Buffer.alloc(FOOTER_BYTES)
-  let at = 0
-  for (const { offset, length } of [footer.summary, footer.filter, footer.statistics]) {
+  const section = (at: number, { offset, length }: Section): void => {
     bytes.writeBigUInt64BE(BigInt(offset), at)
     bytes.writeUInt32BE(length, at + 8)
-    at += 12
   }
+  section(0, footer.summary)
+  section(12, footer.filter)
+  section(24, footer.statistics)
   bytes.writeUInt32BE(footer.blocks, 36)
   bytes.writeBigUInt64BE(BigInt(fileSize), 40)
-  bytes.writeBigUInt64BE(BigInt(footer.dictionary.offset), 48)
-  bytes.writeUInt32BE(footer.dictionary.length, 56)
+  section(48, footer.dictionary)
+  section(60, footer.filterDirectory)
   bytes.writeUInt32BE(crc32(bytes.subarray(0, 72)), 72)
   bytes.writeUInt32BE(SSTABLE_MAGIC, 76)
   return bytes
@@ -144,7 +155,10 @@ export function decodeFooter(bytes: Buffer, fileSize: number): Footer {
   if (crc32(bytes.subarray(0, 72)) !== bytes.readUInt32BE(72)) throw new CorruptionError("expected a footer with another CRC", start)
   if (Number(bytes.readBigUInt64BE(40)) !== fileSize) throw new CorruptionError(`expected a file of ${bytes.readBigUInt64BE(40)} bytes, found ${fileSize}`, start)
   const section = (at: number): Section => ({ offset: Number(bytes.readBigUInt64BE(at)), length: bytes.readUInt32BE(at + 8) })
-  return { summary: section(0), filter: section(12), statistics: section(24), dictionary: section(48), blocks: bytes.readUInt32BE(36) }
+  return {
+    summary: section(0), filter: section(12), statistics: section(24), blocks: bytes.readUInt32BE(36),
+    dictionary: section(48), filterDirectory: section(60),
+  }
 }
 
 /** CRC, then the bytes. */
@@ -153,10 +167,4 @@ export function encodeSection(content: Uint8Array): Buffer {
   bytes.writeUInt32BE(crc32(content), 0)
   bytes.set(content, 4)
   return bytes
-}
-
-export function decodeSection(bytes: Buffer, offset: number, what: string): Buffer {
-  const content = bytes.subarray(4)
-  if (bytes.length < 4 || crc32(content) !== bytes.readUInt32BE(0)) throw new CorruptionError(`expected the ${what} with another CRC`, offset)
-  return content
 }

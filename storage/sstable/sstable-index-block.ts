@@ -32,10 +32,10 @@ export class IndexBlock implements CachedBlock {
     return new IndexBlock(bytes, start, this.size, 0)
   }
 
-  /** Throws CorruptionError unless the entries lie one behind the other and fill the block. */
-  check(offset: number): this {
-    let expected = this.start
-    for (let entry = 0; entry < this.count; entry++) {
+  /** Throws CorruptionError unless the entries lie one behind the other and fill the block. REQUIRES: those before `from` are checked. */
+  check(offset: number, from = 0, to = this.count): this {
+    let expected = from === 0 ? this.start : this.#at(from)
+    for (let entry = from; entry < to; entry++) {
       const at = this.#at(entry)
       const isWhole = at === expected && at + INDEX_ENTRY_BYTES <= this.#offsets
       const size = isWhole ? this.bytes.readUInt32BE(at) : 0
@@ -44,7 +44,8 @@ export class IndexBlock implements CachedBlock {
       }
       expected = at + size
     }
-    if (expected !== this.#offsets) throw new CorruptionError(`expected ${this.count} index entries`, offset)
+    const end = to === this.count ? this.#offsets : this.#at(to)
+    if (expected !== end) throw new CorruptionError(`expected ${this.count} index entries`, offset)
     return this
   }
 

@@ -5,30 +5,31 @@
 // Block number b has entry b % INDEX_FANOUT of index block b / INDEX_FANOUT; the first entry of every index block is also
 // in the summary. Searches go through the summary first and then look at one index block.
 import type { Buffer } from "../../runtime/pure.ts"
-import { CorruptionError } from "../../data/bytes.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { INDEX_FANOUT } from "./sstable-format.ts"
-import { IndexBlock } from "./sstable-index-block.ts"
+import type { IndexBlock } from "./sstable-index-block.ts"
+
+export interface Summary {
+  readonly entries: IndexBlock
+  /** Their tokens as pairs (high, low with its first bit flipped): a search over them touches a tenth of the memory. */
+  readonly tokens: Int32Array
+  /** Of the file. */
+  readonly blocks: number
+}
 
 export class SSTableIndex {
   /** Blocks. */
   readonly count: number
   readonly summary: IndexBlock
-  /** The tokens of the summary as pairs (high, low): a search over them touches a tenth of the memory. */
   readonly #tokens: Int32Array
   readonly #load: (indexBlock: number) => IndexBlock
 
-  /** `load` brings an index block. Throws CorruptionError when the summary does not fit `count` blocks. */
-  constructor(summary: Buffer, count: number, offset: number, load: (indexBlock: number) => IndexBlock) {
-    this.summary = new IndexBlock(summary, 0, summary.length, offset).check(offset)
-    this.count = count
+  /** `load` brings an index block. */
+  constructor({ entries, tokens, blocks }: Summary, load: (indexBlock: number) => IndexBlock) {
+    this.summary = entries
+    this.count = blocks
+    this.#tokens = tokens
     this.#load = load
-    if (this.summary.count !== Math.ceil(count / INDEX_FANOUT)) throw new CorruptionError(`expected a summary of ${count} blocks`, offset)
-    this.#tokens = new Int32Array(this.summary.count * 2)
-    for (let entry = 0; entry < this.summary.count; entry++) {
-      this.#tokens[entry * 2] = this.summary.tokenHigh(entry)
-      this.#tokens[entry * 2 + 1] = this.summary.tokenLow(entry) ^ 0x80000000
-    }
   }
 
   /** How many entries an index block has. */

@@ -7,14 +7,14 @@ import type { Deletion } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
-import { BloomFilter } from "./bloom-filter.ts"
+import { FilterWriter } from "./filter-writer.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 import {
   FOOTER_BYTES, INDEX_ENTRY_BYTES, INDEX_FANOUT, INDEX_FLAG, PARTITION_DELETED_FLAG, PARTITION_FLAG, PARTITION_HEADER_BYTES,
   type SSTableStatistics, type Section, encodeFileHeader, encodeFooter, encodeSection,
 } from "./sstable-format.ts"
-import { type Compression, DICTIONARY_BYTES, storeBlock } from "./sstable-codec.ts"
+import { CODEC, type Compression, DICTIONARY_BYTES, storeBlock } from "./sstable-codec.ts"
 import { tableBytes } from "./sstable-block.ts"
 import { StatisticsCollector } from "./sstable-statistics.ts"
 
@@ -55,9 +55,8 @@ export class SSTableWriter {
   #offset = 0
   #unsynced = 0
   #plainBytes = 0
-  /** Tokens of all partitions, for the filter: pairs (high, low). */
-  #tokens = new Int32Array(1024)
-  #tokenCount = 0
+  readonly #filters: FilterWriter
+  #firstToken: string | null = null
   #tokenHigh = 0
   #tokenLow = 0
   /** Of the current partition. */
@@ -68,6 +67,7 @@ export class SSTableWriter {
     this.#path = path
     this.#options = options
     this.#statistics = new StatisticsCollector(options.compareClustering)
+    this.#filters = new FilterWriter(options.bloomFilterFpChance)
     this.#file = disk.appendFile(this.#temporaryPath, { truncateTo: 0 })
     this.#append(encodeFileHeader())
   }
@@ -83,7 +83,7 @@ export class SSTableWriter {
 
   beginPartition(tokenHigh: number, tokenLow: number, key: Uint8Array, deletion: Deletion | null): void {
     // Out of order they would be written all the same, and never found again.
-    const order = this.#tokenCount === 0 ? 1 : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) || Buffer.compare(key, this.#key.view())
+    const order = this.#firstToken === null ? 1 : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) || Buffer.compare(key, this.#key.view())
     assert(order > 0, "the partitions of an SSTable ascend")
     this.#tokenHigh = tokenHigh
     this.#tokenLow = tokenLow
@@ -92,8 +92,9 @@ export class SSTableWriter {
     this.#noteLastRow()
     this.#isFirstRow = true
     this.#statistics.partitions++
-    this.#addToken(tokenHigh, tokenLow)
+    this.#firstToken ??= int64Text(tokenHigh, tokenLow >>> 0)
     this.#beginEntry(0, null, 0)
+    this.#filters.add(tokenHigh, tokenLow)
     this.#partitionCount++
     const block = this.#block
     const start = block.length
@@ -137,17 +138,19 @@ export class SSTableWriter {
 
   /** Writes the rest, makes the file durable under its name. REQUIRES: at least one partition. */
   async finish(): Promise<SSTableSummary> {
-    assert(this.#tokenCount > 0, "an SSTable has a partition")
+    assert(this.#firstToken !== null, "an SSTable has a partition")
     if (this.#entryCount > 0) this.#endBlock()
     if (this.#indexEntries.length > 0) this.#endIndexBlock()
     writeOffsets(this.#summary, this.#summaryEntries)
     const summary = this.#section(this.#summary.view())
-    const filter = this.#section(this.#filter().encode())
-    const statistics = this.#statistics.finish(this.#tokenText(0), this.#tokenText(this.#tokenCount - 1), this.#plainBytes)
+    const filter = this.#section(this.#filters.take())
+    const statistics = this.#statistics.finish(this.#firstToken, int64Text(this.#tokenHigh, this.#tokenLow >>> 0), this.#plainBytes)
     const statisticsSection = this.#section(Buffer.from(JSON.stringify(statistics)))
     const dictionary = this.#section(this.#dictionary as Buffer)
+    const { directory } = this.#filters
+    const filterDirectory = directory.length === 0 ? { offset: 0, length: 0 } : this.#section(directory.view())
     const bytes = this.#offset + FOOTER_BYTES
-    this.#append(encodeFooter({ summary, filter, statistics: statisticsSection, dictionary, blocks: this.#blocks }, bytes))
+    this.#append(encodeFooter({ summary, filter, statistics: statisticsSection, dictionary, filterDirectory, blocks: this.#blocks }, bytes))
     this.#writeOut()
     await syncFile(this.#file)
     this.#close()
@@ -220,6 +223,10 @@ export class SSTableWriter {
     this.#entryCount = 0
     this.#partitionCount = 0
     if (this.#indexEntries.length === INDEX_FANOUT) this.#endIndexBlock()
+    // Only between blocks: an index entry says where its block will be stored as soon as the block begins.
+    if (this.#filters.isFull) {
+      this.#filters.endBlock(this.#offset, (filter) => this.#store(filter, 0, { ...this.#options.compression, codec: CODEC.none }))
+    }
   }
 
   /** Stores the index block behind its blocks; the summary gets its first entry, with the place of the index block in it. */
@@ -237,8 +244,8 @@ export class SSTableWriter {
     this.#indexEntries.length = 0
   }
 
-  #store(block: Buffer, extra: number): number {
-    const size = storeBlock(block, extra, this.#options.compression, extra === 0 ? null : this.#dictionary, this.#out)
+  #store(block: Buffer, extra: number, compression = this.#options.compression): number {
+    const size = storeBlock(block, extra, compression, extra === 0 ? null : this.#dictionary, this.#out)
     this.#appended(size)
     return size
   }
@@ -263,27 +270,6 @@ export class SSTableWriter {
     this.#file.write(this.#out.view())
     this.#unsynced += this.#out.length
     this.#out.reset()
-  }
-
-  #addToken(high: number, low: number): void {
-    if (this.#tokenCount * 2 === this.#tokens.length) {
-      const larger = new Int32Array(this.#tokens.length * 2)
-      larger.set(this.#tokens)
-      this.#tokens = larger
-    }
-    this.#tokens[this.#tokenCount * 2] = high
-    this.#tokens[this.#tokenCount * 2 + 1] = low | 0
-    this.#tokenCount++
-  }
-
-  #filter(): BloomFilter {
-    const filter = BloomFilter.create(this.#tokenCount, this.#options.bloomFilterFpChance)
-    for (let index = 0; index < this.#tokenCount; index++) filter.add(this.#tokens[index * 2] as number, (this.#tokens[index * 2 + 1] as number) >>> 0)
-    return filter
-  }
-
-  #tokenText(index: number): string {
-    return int64Text(this.#tokens[index * 2] as number, (this.#tokens[index * 2 + 1] as number) >>> 0)
   }
 }
 

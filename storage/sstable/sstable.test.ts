@@ -114,7 +114,7 @@ test("a file that was cut anywhere is not taken for an SSTable", async () => {
 test("a newer version is refused by name, and an older one", async () => {
   const { disk } = await write(CODEC.none)
   const bytes = Buffer.from(disk.contents(PATH))
-  for (const version of [3, 1]) {
+  for (const version of [4, 1]) {
     bytes[4] = version
     disk.appendFile(PATH, { truncateTo: 0 }).write(bytes)
     expect(() => SSTable.open(disk, 1, PATH, new BlockCache(1000), null)).toThrow(`tables/1.sst is an SSTable of version ${version}, which this version cannot read`)

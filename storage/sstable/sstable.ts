@@ -1,4 +1,4 @@
-// An open SSTable: its summary, filter and statistics in memory, its blocks and index blocks through the cache.
+// An open SSTable: its summary and statistics in memory; its blocks, index blocks and filter blocks through the cache.
 //
 // `block` is the one place where a block comes from: the cache, or a blocking read. Callers that can wait, and should
 // (read-pace.ts), ask `missing` first and let `load` read without blocking. The checksum of every block is looked at
@@ -11,28 +11,28 @@ import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
 import { type BlockCache, CachedFile } from "./block-cache.ts"
-import { BloomFilter } from "./bloom-filter.ts"
-import { CorruptFileError, DataDirectoryError } from "../directory/errors.ts"
+import { CorruptFileError } from "../directory/errors.ts"
 import { readNowAt, withOffset } from "./read-at.ts"
 import type { ReadPace } from "./read-pace.ts"
 import { SSTableBlock, makeTables } from "./sstable-block.ts"
 import { extraOf, loadBlock } from "./sstable-codec.ts"
-import { FILE_HEADER_BYTES, FOOTER_BYTES, type SSTableStatistics, type Section, checkFileHeader, decodeFooter, decodeSection } from "./sstable-format.ts"
+import { FilterBlock, SSTableFilter } from "./sstable-filter.ts"
+import type { SSTableStatistics } from "./sstable-format.ts"
 import { IndexBlock } from "./sstable-index-block.ts"
 import { SSTableIndex } from "./sstable-index.ts"
 import type { ReadAhead } from "./sstable-read-ahead.ts"
+import { type Sections, type Steps, readSections } from "./sstable-sections.ts"
 
-const NO_BYTES = Buffer.alloc(0)
 const LEAST_WARM_BYTES = 64 << 10
 const MOST_WARM_BYTES = 2 << 20
 
-interface Parts {
-  readonly summary: Buffer
-  readonly summaryOffset: number
-  readonly blocks: number
-  readonly filter: BloomFilter
-  readonly statistics: SSTableStatistics
-  readonly dictionary: Buffer
+type BlockKind = "data" | "index" | "filter"
+
+/** A block of any kind that is not in the cache. */
+export interface MissingBlock {
+  readonly table: SSTable
+  readonly kind: BlockKind
+  readonly index: number
 }
 
 export class SSTable {
@@ -41,7 +41,7 @@ export class SSTable {
   readonly bytes: number
   readonly statistics: SSTableStatistics
   readonly index: SSTableIndex
-  readonly filter: BloomFilter
+  readonly filter: SSTableFilter
   /** The highest timestamp of anything in it. */
   readonly maxTimestampHigh: number
   readonly maxTimestampLow: number
@@ -49,17 +49,16 @@ export class SSTable {
   readonly #maxClustering: Buffer | null
   readonly #file: ReadFile
   readonly #cache: BlockCache
-  readonly #blocks: CachedFile<SSTableBlock>
-  readonly #indexBlocks: CachedFile<IndexBlock>
+  readonly #blocks = new CachedFile<SSTableBlock>()
+  readonly #indexBlocks = new CachedFile<IndexBlock>()
+  readonly #filterBlocks = new CachedFile<FilterBlock>()
   readonly #dictionary: Buffer
   readonly #pace: ReadPace | null
-  /** Stored bytes on their way into the cache. */
-  #staging: Buffer = NO_BYTES
   /** Reads in flight; a retired file is closed when there are none. */
   #reading = 0
   #isRetired = false
 
-  private constructor(number: number, path: string, file: ReadFile, cache: BlockCache, pace: ReadPace | null, parts: Parts) {
+  private constructor(number: number, path: string, file: ReadFile, cache: BlockCache, pace: ReadPace | null, parts: Sections) {
     this.number = number
     this.path = path
     this.bytes = file.size
@@ -69,10 +68,8 @@ export class SSTable {
     this.#cache = cache
     this.#dictionary = parts.dictionary
     this.#pace = pace
-    this.index = new SSTableIndex(parts.summary, parts.blocks, parts.summaryOffset, (indexBlock) => this.#indexBlock(indexBlock))
-    this.#blocks = new CachedFile(parts.blocks)
-    this.#indexBlocks = new CachedFile(this.index.summary.count)
-    this.filter = parts.filter
+    this.index = new SSTableIndex(parts.summary, (index) => this.#indexBlock(index))
+    this.filter = new SSTableFilter(parts.filterDirectory, parts.lastFilter, (index) => this.#filterBlock(index))
     this.statistics = parts.statistics
     const maxTimestamp = BigInt(parts.statistics.maxTimestamp)
     this.maxTimestampHigh = highOfBigInt(maxTimestamp)
@@ -81,21 +78,17 @@ export class SSTable {
 
   /** `pace` hears how long blocking reads take; null: nobody does. Throws CorruptFileError, DataDirectoryError for a newer version, DiskError. */
   static open(disk: Pick<Disk, "readFile">, number: number, path: string, cache: BlockCache, pace: ReadPace | null): SSTable {
+    const steps = SSTable.openInSteps(disk, number, path, cache, pace)
+    let step = steps.next()
+    while (step.done !== true) step = steps.next()
+    return step.value
+  }
+
+  /** As `open`, for whoever has others to serve meanwhile. REQUIRES: it is run to its end. */
+  static *openInSteps(disk: Pick<Disk, "readFile">, number: number, path: string, cache: BlockCache, pace: ReadPace | null): Steps<SSTable> {
     const file = disk.readFile(path)
     try {
-      const header = readAt(file, 0, FILE_HEADER_BYTES)
-      const verdict = checkFileHeader(header)
-      if (verdict === "newer" || verdict === "older") {
-        throw new DataDirectoryError(`${verdict}_format`, `${path} is an SSTable of version ${header[4] as number}, which this version cannot read`)
-      }
-      if (verdict === "damaged") throw new CorruptionError("expected the header of an SSTable", 0)
-      const footer = decodeFooter(readAt(file, Math.max(file.size - FOOTER_BYTES, 0), FOOTER_BYTES), file.size)
-      const section = ({ offset, length }: Section, what: string): Buffer => decodeSection(readAt(file, offset, length), offset, what)
-      const filter = BloomFilter.decode(section(footer.filter, "filter"))
-      const statistics = JSON.parse(section(footer.statistics, "statistics").toString()) as SSTableStatistics
-      const summary = section(footer.summary, "summary")
-      const dictionary = section(footer.dictionary, "dictionary")
-      return new SSTable(number, path, file, cache, pace, { summary, summaryOffset: footer.summary.offset + 4, blocks: footer.blocks, filter, statistics, dictionary })
+      return new SSTable(number, path, file, cache, pace, yield* readSections(file, path))
     } catch (error) {
       file.close()
       throw error instanceof CorruptionError ? CorruptFileError.from(path, error) : error
@@ -123,11 +116,12 @@ export class SSTable {
 
   /**
    * Adds the blocks that a read of these rows of the partition begins with and that are not in the cache: where the
-   * partition starts, and where each slice does; or the index block that says which these are: then ask again when it is
+   * partition starts, and where each slice does; or the filter or index block that says which these are: then ask again when it is
    * loaded. What else is needed (a slice over many blocks) is read when it comes.
    */
   missing(table: TableSchema, tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[], reversed: boolean, into: MissingBlock[]): void {
-    if (!this.filter.mayContain(tokenHigh, tokenLow) || !this.mayHaveRows(slices, table)) return
+    if (!this.mayHaveRows(slices, table) || this.#isFilterMissing(tokenHigh, tokenLow, into)) return
+    if (!this.filter.mayContain(tokenHigh, tokenLow)) return
     const { index } = this
     if (this.#isIndexMissing(index.indexBlockOf(tokenHigh, tokenLow, key), into)) return
     const start = index.startBlock(tokenHigh, tokenLow, key)
@@ -166,9 +160,10 @@ export class SSTable {
   }
 
   /** Reads what `missing` named into the cache without blocking. */
-  load({ index, isIndex }: MissingBlock, done: (error: CorruptFileError | DiskError | null) => void): void {
-    const offset = isIndex ? this.index.summary.blockOffset(index) : this.index.blockOffset(index)
-    const stored = Buffer.allocUnsafeSlow(isIndex ? this.index.summary.storedSize(index) : this.index.storedSize(index))
+  load({ kind, index }: MissingBlock, done: (error: CorruptFileError | DiskError | null) => void): void {
+    const places = kind === "data" ? this.index : kind === "index" ? this.index.summary : this.filter.directory
+    const offset = places.blockOffset(index)
+    const stored = Buffer.allocUnsafeSlow(places.storedSize(index))
     this.#reading++
     this.#file.read(stored, offset, (error, count) => {
       this.#reading--
@@ -178,7 +173,8 @@ export class SSTable {
       }
       if (error !== null) return done(withOffset(error, offset))
       try {
-        if (isIndex) this.#keepIndexBlock(index, stored.subarray(0, count), stored.length, offset)
+        if (kind === "filter") this.#keepFilterBlock(index, stored.subarray(0, count), stored.length, offset)
+        else if (kind === "index") this.#keepIndexBlock(index, stored.subarray(0, count), stored.length, offset)
         else this.#keep(index, stored.subarray(0, count), stored.length, offset)
       } catch (damage) {
         if (damage instanceof CorruptFileError) return done(damage)
@@ -193,19 +189,27 @@ export class SSTable {
     this.#isRetired = true
     this.#cache.forget(this.#blocks)
     this.#cache.index.forget(this.#indexBlocks)
+    this.#cache.filters.forget(this.#filterBlocks)
     if (this.#reading === 0) this.#file.close()
   }
 
   #addMissing(index: number, into: MissingBlock[]): void {
-    if (this.#cache.get(this.#blocks, index) === null) this.#add(index, false, into)
+    if (this.#cache.get(this.#blocks, index) === null) this.#add("data", index, into)
   }
   #isIndexMissing(index: number, into: MissingBlock[]): boolean {
     if (this.#cache.index.get(this.#indexBlocks, index) !== null) return false
-    this.#add(index, true, into)
+    this.#add("index", index, into)
     return true
   }
-  #add(index: number, isIndex: boolean, into: MissingBlock[]): void {
-    if (!into.some((other) => other.table === this && other.index === index && other.isIndex === isIndex)) into.push({ table: this, index, isIndex })
+  #isFilterMissing(tokenHigh: number, tokenLow: number, into: MissingBlock[]): boolean {
+    const { directory } = this.filter
+    const index = directory.blockOf(tokenHigh, tokenLow)
+    if (index === directory.count || this.#cache.filters.get(this.#filterBlocks, index) !== null) return false
+    this.#add("filter", index, into)
+    return true
+  }
+  #add(kind: BlockKind, index: number, into: MissingBlock[]): void {
+    if (!into.some((other) => other.table === this && other.index === index && other.kind === kind)) into.push({ table: this, kind, index })
   }
 
   #readNow(index: number, ahead: ReadAhead | null): SSTableBlock {
@@ -222,13 +226,20 @@ export class SSTable {
     return this.#keepIndexBlock(index, this.#stored(offset, size, null), size, offset)
   }
 
+  #filterBlock(index: number): FilterBlock {
+    const block = this.#cache.filters.get(this.#filterBlocks, index)
+    if (block !== null) return block
+    const offset = this.filter.directory.blockOffset(index)
+    const size = this.filter.directory.storedSize(index)
+    return this.#keepFilterBlock(index, this.#stored(offset, size, null), size, offset)
+  }
+
   /** Reads stored bytes; they are valid until the next call. */
   #stored(offset: number, size: number, ahead: ReadAhead | null): Buffer {
     const startMs = this.#pace === null ? 0 : this.#pace.begin()
     let stored: Buffer
     if (ahead === null) {
-      if (this.#staging.length < size) this.#staging = Buffer.allocUnsafeSlow(size)
-      stored = this.#staging.length === size ? this.#staging : this.#staging.subarray(0, size)
+      stored = this.#cache.staging(size)
       const count = readNowAt(this.#file, stored, offset)
       if (count < size) stored = stored.subarray(0, count)
     } else {
@@ -264,6 +275,18 @@ export class SSTable {
       throw error instanceof CorruptionError ? CorruptFileError.from(this.path, error) : error
     }
   }
+
+  #keepFilterBlock(index: number, stored: Buffer, size: number, offset: number): FilterBlock {
+    try {
+      const cache = this.#cache.filters
+      const plainSize = decode(stored, size, offset, this.#dictionary, cache)
+      const block = new FilterBlock(cache.reservedBytes, cache.reservedAt, plainSize)
+      cache.put(this.#filterBlocks, index, block)
+      return block
+    } catch (error) {
+      throw error instanceof CorruptionError ? CorruptFileError.from(this.path, error) : error
+    }
+  }
 }
 
 function clusteringOf(hexadecimal: string | null): Buffer | null {
@@ -273,16 +296,4 @@ function clusteringOf(hexadecimal: string | null): Buffer | null {
 function decode(stored: Buffer, size: number, offset: number, dictionary: Buffer, cache: BlockCache): number {
   if (stored.length !== size) throw new CorruptionError("expected a whole block", offset)
   return loadBlock(stored, offset, dictionary, cache)
-}
-
-/** A block, or an index block, that is not in the cache. */
-export interface MissingBlock {
-  readonly table: SSTable
-  readonly index: number
-  readonly isIndex: boolean
-}
-
-function readAt(file: ReadFile, offset: number, size: number): Buffer {
-  const bytes = Buffer.allocUnsafeSlow(size)
-  return bytes.subarray(0, readNowAt(file, bytes, offset))
 }

@@ -1,7 +1,8 @@
 // Runs compactions: asks a table's strategy what to merge, has a job do it, and puts the result in the place of its inputs.
 //
 // 1. A table is looked at when it has a new SSTable, when a compaction of it has ended, and once a minute, since time alone
-//    makes things droppable. At most `concurrentCompactors` compactions run at once, of whatever tables.
+//    makes things droppable. At most `concurrentCompactors` compactions run at once, of whatever tables. When writers are slowed
+//    (write-throttle.ts) and all of these are far larger than what their table needs, one more does: they may take hours.
 // 2. What may be purged is settled at the start (purge-fence.ts) and looked at again before the result counts:
 //    - A write older than what was purged has come meanwhile: it would come out of the purged tombstone's shadow.
 //    - A view is owed something about a purged row (F2 of docs/views.md). That is waited for, for a while.
@@ -23,7 +24,8 @@ import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { type Choice, type CompactionTable, merge } from "../compaction/choice.ts"
-import { type CompactionOptions, parseCompactionOptions } from "../compaction/compaction-options.ts"
+import { sstablesBehind } from "../compaction/backlog.ts"
+import { compactionTable, memtableMinTimestamp, optionsOf } from "./compaction-inputs.ts"
 import type { ForgottenRow } from "../compaction/forgotten-rows.ts"
 import { CompactionControl } from "../compaction/pace.ts"
 import { hasLatecomers, mayHaveLatecomers } from "./latecomers.ts"
@@ -31,10 +33,15 @@ import { isOwed, purgeTimes, takeFence } from "./purge-fence.ts"
 import type { PurgeResult } from "../compaction/purger.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
 import { TokenSet } from "../compaction/token-set.ts"
+import { SLOW_FROM, type WriteThrottle } from "./write-throttle.ts"
 
 import type { CompactResult } from "../jobs/compact.ts"
 
 const LOOK_EVERY_MS = 60_000
+/** Of the look at all tables: some milliseconds. */
+const TABLES_PER_TURN = 200
+/** A compaction does not wait for those that are so many times as large, while writers wait for it. */
+const FAR_LARGER = 4
 /** How often, and how many times, obligations that stand in the way are waited for. */
 const OWED_WAIT_MS = 100
 const OWED_WAITS = 50
@@ -61,6 +68,7 @@ export class Compactor {
   readonly #state: StoreState
   readonly #files: SSTableFiles
   readonly #flushes: Flushes
+  readonly #throttle: WriteThrottle
   readonly #background: Background
   readonly #running = new Set<Task>()
   /** Tables to look at, in order. */
@@ -71,21 +79,27 @@ export class Compactor {
   readonly #noPurgeUntilMs = new WeakMap<TableStore, number>()
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
   #lastId = 0
-  #throughputBytes: number
   #timer: Timer | null = null
 
-  constructor(state: StoreState, files: SSTableFiles, flushes: Flushes, background: Background) {
+  constructor(state: StoreState, files: SSTableFiles, flushes: Flushes, throttle: WriteThrottle, background: Background) {
     this.#state = state
     this.#files = files
     this.#flushes = flushes
+    this.#throttle = throttle
     this.#background = background
-    this.#throughputBytes = state.options.compactionThroughputBytes
   }
 
   /** Begins to look at all tables now and then. */
   start(): void {
-    for (const table of this.#state.tables.values()) if (table.sstables.length > 0) this.#wanted.add(table)
-    this.#pump()
+    this.#lookAt([...this.#state.tables.values()].filter(({ sstables }) => sstables.length > 0))
+  }
+
+  #lookAt(tables: TableStore[]): void {
+    for (const table of tables.splice(0, TABLES_PER_TURN)) this.look(table)
+    if (tables.length > 0) {
+      this.#timer = this.#state.clock.after(0, () => this.#lookAt(tables))
+      return
+    }
     this.#timer = this.#state.clock.after(LOOK_EVERY_MS, () => {
       if (this.#background.isClosed) return
       // What the disk refused to let go of.
@@ -103,10 +117,10 @@ export class Compactor {
 
   /** A second, of all compactions together; 0: no limit. Those that run follow a change at once. */
   get throughputBytes(): number {
-    return this.#throughputBytes
+    return this.#throttle.compactionThroughputBytes
   }
   set throughputBytes(bytes: number) {
-    this.#throughputBytes = bytes
+    this.#throttle.compactionThroughputBytes = bytes
     this.#shareThroughput()
   }
 
@@ -121,6 +135,19 @@ export class Compactor {
   look(table: TableStore): void {
     this.#wanted.add(table)
     this.#pump()
+    // While an operator has the table nothing else is compacted in it, so slower writers would not help it to catch up.
+    const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
+    this.#throttle.set(table, counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes))
+    if (table.sstablesBehind >= SLOW_FROM) this.#overtake(table)
+  }
+
+  /** See 1. at the top. */
+  #overtake(table: TableStore): void {
+    if (this.#background.isClosed || this.#running.size !== this.#state.options.concurrentCompactors) return
+    const choice = this.#choose(table)
+    if (choice === null) return
+    const bytes = table.sstables.reduce((sum, sstable) => sum + (choice.inputs.includes(sstable.number) ? sstable.bytes : 0), 0)
+    if ([...this.#running].every((task) => task.bytes > FAR_LARGER * bytes)) this.#inBackground(this.#begin(table, choice))
   }
 
   running(): RunningCompaction[] {
@@ -239,18 +266,20 @@ export class Compactor {
     const end = (): void => {
       this.#running.delete(task)
       this.#shareThroughput()
-      // What failed is not begun again at once: with the next flush, or the next look at everything.
-      this.#pump()
     }
     this.#run(task).then(
       () => {
-        this.#wanted.add(table)
         end()
+        // To the end of the line: a table that always has work must not keep the others waiting.
+        this.#wanted.delete(table)
+        this.look(table)
         done.resolve()
       },
       (error: unknown) => {
-        this.#wanted.delete(table)
         end()
+        // What failed is not begun again at once: with the next flush, or the next look at everything.
+        this.#wanted.delete(table)
+        this.#pump()
         done.reject(error)
       },
     )
@@ -258,7 +287,7 @@ export class Compactor {
   }
 
   #shareThroughput(): void {
-    const bytesPerSecond = this.#throughputBytes / this.#running.size
+    const bytesPerSecond = this.#throttle.compactionThroughputBytes / this.#running.size
     for (const { control } of this.#running) control.bytesPerSecond = bytesPerSecond
   }
 
@@ -298,6 +327,13 @@ export class Compactor {
       const mayUncover = (purged: PurgeResult): boolean => table.changes !== changes && mayHaveLatecomers(table, purged, known)
       let isLive = false
       try {
+        // All that can fail comes before the manifest's change, behind which there is no way back: the inputs would be served on,
+        // and the outputs be live after a restart, without what was purged. All that takes long comes before the last look.
+        for (const { number } of result.written) {
+          // Its files may be gone.
+          if (table.generation !== generation) return
+          opened.push(await this.#files.openInTurns(table, number))
+        }
         const isRight = result.purged === null || (await this.#isStillRight(table, result.purged, known))
         isLive = isRight && (await this.#install(task, generation, result, opened, mayUncover))
       } finally {
@@ -332,19 +368,14 @@ export class Compactor {
     return isRight
   }
 
-  /** False: the table was truncated or dropped meanwhile. What was opened is in `opened`, also when it fails. */
+  /** False: the table was truncated or dropped meanwhile. */
   async #install(
-    task: Task, generation: number, { written, purged }: CompactResult, opened: SSTable[], mayUncover: (purged: PurgeResult) => boolean,
+    task: Task, generation: number, { written, purged }: CompactResult, opened: readonly SSTable[], mayUncover: (purged: PurgeResult) => boolean,
   ): Promise<boolean> {
     const { table, choice, inputs, arrivedBy } = task
     const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
     const added = written.map(({ number }): ManifestSSTable => ({ number, level: choice.level, arrivedBy, createdAt: nowSeconds }))
     const chosen = new Set(choice.inputs)
-    // Its files may be gone.
-    if (table.generation !== generation) return false
-    // All that can fail comes before the manifest's change, behind which there is no way back: the inputs would be served on, and the
-    // outputs be live after a restart, without what was purged.
-    for (const { number } of written) opened.push(this.#files.open(table, number))
     const isLive = await this.#files.commit(table, generation, {
       sstables: (old) => replace(old, ({ number }) => chosen.has(number), added), purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
     })
@@ -401,26 +432,6 @@ export class Compactor {
       strategy, startedAtMicros, endedAtMicros: clock.nowMicros(),
     }
     events.compacted?.(record)
-  }
-}
-
-export function optionsOf(table: TableStore): CompactionOptions {
-  return parseCompactionOptions({ ...table.schema.descriptor.options.compaction, ...table.compactionOverrides })
-}
-
-function memtableMinTimestamp(table: TableStore): bigint | null {
-  const memtables = [table.active, ...table.flushing].filter(({ isEmpty }) => !isEmpty)
-  return memtables.reduce<bigint | null>((least, { lowest }) => {
-    const one = toBigInt(lowest.high, lowest.low)
-    return least === null || one < least ? one : least
-  }, null)
-}
-
-function compactionTable({ number, bytes, statistics }: SSTable, { level, arrivedBy, createdAt }: ManifestSSTable, busy: boolean): CompactionTable {
-  const { partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
-  return {
-    number, bytes, level, busy, partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime, arrivedBy, createdAt,
-    minTimestamp: BigInt(statistics.minTimestamp), maxTimestamp: BigInt(statistics.maxTimestamp), firstToken: BigInt(statistics.firstToken), lastToken: BigInt(statistics.lastToken),
   }
 }
 

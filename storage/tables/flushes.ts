@@ -26,6 +26,8 @@ import type {} from "../jobs/flush.ts"
 
 /** After this long what the disk refused is tried again. */
 export const RETRY_MS = 1000
+/** Of flushes that shorten the log. With thousands in the queue, one that writers wait for would come too late. */
+const MOST_AT_ONCE = 16
 
 interface FlushTask {
   readonly table: TableStore
@@ -105,7 +107,8 @@ export class Flushes {
     // Flushes that are on their way shorten it already: more of them, each of a little memtable, would only fall behind.
     if (this.#background.isClosed || this.#queue.length > 0 || log.segmentCount * options.commitlogSegmentBytes <= options.commitlogTotalBytes) return
     const oldest = Math.min(...[...tables.values()].map((table) => table.active.firstSegment))
-    for (const table of tables.values()) if (table.active.firstSegment === oldest && !table.active.isEmpty) this.#flushQuietly(table)
+    const holding = [...tables.values()].filter(({ active }) => active.firstSegment === oldest && !active.isEmpty)
+    for (const table of holding.slice(0, MOST_AT_ONCE)) this.#flushQuietly(table)
   }
 
   /**

@@ -89,8 +89,20 @@ export class SSTableFiles {
     return SSTable.open(disk, number, sstablePath(directory.tablePath(table.id), number), cache, pace)
   }
 
+  /** The same for a file that may be huge: requests are served meanwhile. */
+  async openInTurns(table: TableStore, number: number): Promise<SSTable> {
+    const { disk, clock, directory, cache, pace } = this.#state
+    const steps = SSTable.openInSteps(disk, number, sstablePath(directory.tablePath(table.id), number), cache, pace)
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value
+      await clock.sleep(0)
+    }
+  }
+
   /** Lets go of files that are live no more, or never were. */
   remove(table: TableStore, sstables: readonly SSTable[]): void {
+    // Cached lists would keep these files in memory.
+    table.tombstones.clear()
     for (const sstable of sstables) {
       assert(!table.sstables.includes(sstable), "what is removed is not served any more")
       table.places.delete(sstable.number)

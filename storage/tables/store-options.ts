@@ -33,8 +33,10 @@ export interface StoreOptions {
   readonly concurrentCompactors: number
   /** What all compactions together read in a second; 0: no limit. */
   readonly compactionThroughputBytes: number
-  /** Decompressed blocks of SSTables in memory; their index has an eighth of it on top. */
+  /** Decompressed blocks of SSTables in memory; their index has an eighth of it on top, their Bloom filters half. */
   readonly blockCacheBytes: number
+  /** Decoded range tombstones of partitions that have very many, of all tables together. */
+  readonly rangeTombstoneCacheBytes: number
   /** Never read a block in a way that blocks, if it can be told beforehand. Else only while the disk is slow. */
   readonly alwaysWaitForDisk: boolean
   /** Longer reads let others be served in between (read-run.ts). */
@@ -59,6 +61,7 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   compactionThroughputBytes: 64 << 20,
   // Half a million rows of 200 bytes; with it and a full memtable a node stays well under 700 MB.
   blockCacheBytes: 128 << 20,
+  rangeTombstoneCacheBytes: 128 << 20,
   alwaysWaitForDisk: false,
   // Some milliseconds, and more than the pages that drivers ask for: those are read at one point in time.
   rowsPerShare: 10_000,

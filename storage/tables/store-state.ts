@@ -9,6 +9,7 @@ import type { CommitLog } from "../log/commit-log.ts"
 import type { DataDirectory } from "../directory/data-directory.ts"
 import type { Manifest } from "../directory/manifest.ts"
 import type { MemorySpace } from "../memtable/memory-space.ts"
+import type { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
 import type { ReadPace } from "../sstable/read-pace.ts"
 import type { StoreOptions } from "./store-options.ts"
 import type { TableStore } from "./table-store.ts"
@@ -24,6 +25,7 @@ export interface StoreState {
   readonly log: CommitLog
   readonly tables: Map<TableId, TableStore>
   readonly space: MemorySpace
+  readonly tombstoneSpace: TombstoneSpace
   readonly cache: BlockCache
   readonly pace: ReadPace
 }

@@ -12,8 +12,10 @@ import { type CopiedRows, Ingests } from "./ingests.ts"
 import { SSTableFiles } from "./sstable-files.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
+import { WriteThrottle } from "./write-throttle.ts"
 
 export class TableFiles {
+  readonly throttle: WriteThrottle
   readonly #state: StoreState
   readonly #background: Background
   readonly #files: SSTableFiles
@@ -26,7 +28,8 @@ export class TableFiles {
     this.#background = new Background(state.events)
     this.#files = new SSTableFiles(state)
     this.#flushes = new Flushes(state, this.#files, this.#background, (table) => this.#compactor.look(table))
-    this.#compactor = new Compactor(state, this.#files, this.#flushes, this.#background)
+    this.throttle = new WriteThrottle(state)
+    this.#compactor = new Compactor(state, this.#files, this.#flushes, this.throttle, this.#background)
     this.#ingests = new Ingests(state, this.#files, this.#background)
   }
 
@@ -91,6 +94,7 @@ export class TableFiles {
   async truncate(table: TableStore): Promise<void> {
     const position = this.#state.log.end
     const sstables = table.clear()
+    this.throttle.set(table, 0)
     this.#flushes.wake()
     await this.#insist(async () => {
       // What came before it in the log must not be lost when the truncation is not.
@@ -105,6 +109,7 @@ export class TableFiles {
   /** Removes everything of a table that is not among the tables any more. */
   drop(table: TableStore): void {
     const sstables = table.clear()
+    this.throttle.set(table, 0)
     this.#flushes.wake()
     this.#background.run(async () => {
       // A crash before it: the next start knows from the schema that the table is gone.

@@ -12,7 +12,7 @@ import { Memtable } from "../memtable/memtable.ts"
 import type { Part } from "../memtable/put-update.ts"
 import type { PartitionMerge } from "../merge/partition-merge.ts"
 import type { PartitionCursor } from "../merge/partition-source.ts"
-import { RangeTombstoneCache } from "../merge/range-tombstone-cache.ts"
+import { RangeTombstoneCache, type TombstoneSpace } from "../merge/range-tombstone-cache.ts"
 import { SSTableCursor, SSTableSource } from "../sstable/sstable-source.ts"
 import type { MissingBlock, SSTable } from "../sstable/sstable.ts"
 import type { VectorCache } from "./vector-cache.ts"
@@ -39,6 +39,8 @@ export class TableStore {
   flushing: Memtable[] = []
   /** Newest first. */
   sstables: SSTable[] = []
+  /** See compaction/backlog.ts. */
+  sstablesBehind = 0
   /** Live files are left aside because they cannot be read: they may come back, and so what they hold must not be purged elsewhere. */
   hasFilesAside = false
   /** Rows are on their way from other nodes, so many times: see ingests.ts. */
@@ -68,12 +70,13 @@ export class TableStore {
   /** For searches by vector, of columns that were searched: every write adds its own. */
   vectors: readonly VectorCache[] = []
   readonly #space: MemorySpace
-  readonly tombstones = new RangeTombstoneCache()
+  readonly tombstones: RangeTombstoneCache
   /** Sources that no read has open. */
   readonly #memtableSources: MemtableSource[] = []
   readonly #sstableSources: SSTableSource[] = []
 
-  constructor(schema: TableSchema, space: MemorySpace) {
+  constructor(schema: TableSchema, space: MemorySpace, tombstoneSpace: TombstoneSpace) {
+    this.tombstones = new RangeTombstoneCache(tombstoneSpace)
     this.id = schema.id
     this.schema = schema
     this.#space = space

@@ -1,0 +1,78 @@
+// A node with much data, from the start of its process to the first row read: after a clean stop, and after kill -9 with a commit
+// log to replay.
+//
+//   npm run bench -- restart [--gigabytes 5] [--rows 400000] [--unflushed 150000] [--address A]
+//
+// So many rows are really written. Their largest SSTable is then linked under new numbers until the table has the size, so the disk
+// needs no room for it. Each link is opened as a file of its own; all are in the page cache, as after a restart of the process alone.
+import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs"
+import { parseArgs } from "node:util"
+import { sstablePath } from "../storage/directory/data-directory.ts"
+import { decode, encode, withTable } from "../storage/directory/manifest.ts"
+import { CqlConnection } from "./cql-connection.ts"
+import { runLoad } from "./load.ts"
+import { SCHEMA, rowsInOrder } from "./node-workloads.ts"
+import { cpuTime, residentMiB } from "./process-cpu.ts"
+import { printTable } from "./report.ts"
+import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
+import { inDirectory } from "./storage-measure.ts"
+
+const OPTIONS = {
+  gigabytes: { type: "string", default: "5" }, rows: { type: "string", default: "400000" },
+  unflushed: { type: "string", default: "150000" }, address: { type: "string", default: "127.0.86.1" },
+} as const
+const NOT_COMPACTED = "ALTER TABLE bench.rows WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}"
+const KEY = "u000000007"
+
+export async function benchRestart(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS })
+  await inDirectory(async (directory) => {
+    const start = (): Promise<ServerProcess> => startNode(values.address, null, ["--begin"], directory)
+    let server = await start()
+    const write = (rows: string): Promise<unknown> =>
+      runLoad({ ...server.target, ...rowsInOrder(Number(rows)), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
+    const restart = async (after: string): Promise<Record<string, string | number>> => {
+      const startedMs = performance.now()
+      server = await start()
+      await readRow(server)
+      const seconds = (performance.now() - startedMs) / 1000
+      return { after, seconds, "CPU seconds": cpuTime(server.pid).allUs / 1e6, "resident MiB": residentMiB(server.pid) }
+    }
+    try {
+      await createBenchKeyspace(server, [...SCHEMA, NOT_COMPACTED])
+      await write(values.rows)
+      await server.stop()
+      console.log(`${values.gigabytes} GB in ${addLinks(`${directory}/data`, Number(values.gigabytes) * 1e9)} SSTables`)
+      const clean = await restart("a clean stop")
+      await write(values.unflushed)
+      process.kill(server.pid, "SIGKILL")
+      await server.stop()
+      printTable([clean, await restart(`kill -9, ${values.unflushed} more rows`)])
+    } finally {
+      await server.stop()
+    }
+  })
+}
+
+async function readRow({ address, port }: ServerProcess): Promise<void> {
+  const connection = await CqlConnection.connect(address, port)
+  const answer = await connection.query(`SELECT pk FROM bench.rows WHERE pk = '${KEY}'`)
+  connection.close()
+  if (!answer.includes(KEY)) throw new Error("a row is missing after the restart")
+}
+
+/** Returns how many. */
+function addLinks(data: string, bytes: number): number {
+  const manifest = `${data}/manifest`
+  const state = decode(readFileSync(manifest), manifest)
+  const pathOf = (id: number, number: number): string => sstablePath(`${data}/tables/${id}`, number)
+  const files = state.tables.flatMap(({ id, sstables }) => sstables.map((place) => ({ id, place, size: statSync(pathOf(id, place.number)).size })))
+  const [largest] = files.toSorted((a, b) => b.size - a.size)
+  if (largest === undefined) throw new Error("too few rows for an SSTable")
+  const { id, place, size } = largest
+  const links = Array.from({ length: Math.ceil(bytes / size) }, (_, index) => ({ ...place, number: state.nextNumber + index }))
+  for (const { number } of links) linkSync(pathOf(id, place.number), pathOf(id, number))
+  const larger = withTable(state, id, (table) => ({ ...table, sstables: [...table.sstables, ...links] }))
+  writeFileSync(manifest, encode({ ...larger, nextNumber: state.nextNumber + links.length }))
+  return links.length
+}

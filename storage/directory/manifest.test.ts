@@ -1,0 +1,64 @@
+// The manifest of many tables, which has a base.
+import { expect, test } from "vitest"
+import { withoutTable } from "../tables/table-files.ts"
+import { Machine } from "../testing-machine.ts"
+import { EMPTY_MANIFEST, Manifest, type ManifestState, encode, withTable } from "./manifest.ts"
+import { makeDirectoryDurably } from "./data-directory.ts"
+
+const PATH = "data/manifest"
+type Change = (state: ManifestState) => ManifestState
+
+/** A flush of each of the tables [from, to). */
+function flushes(from: number, to: number): Change {
+  return (first) => {
+    let state = first
+    for (let id = from; id < to; id++) {
+      const sstables = [{ number: state.nextNumber, level: 0, arrivedBy: 1, createdAt: 1 }]
+      state = { ...withTable(state, id, (table) => ({ ...table, sstables })), nextNumber: state.nextNumber + 1 }
+    }
+    return state
+  }
+}
+function drop(id: number): Change {
+  return (state) => withoutTable(state, id)
+}
+async function opened(machine: Machine): Promise<Manifest> {
+  const { disk } = machine.simulation.start(1)
+  await machine.settle(makeDirectoryDurably(disk, "data"))
+  return Manifest.open(disk, PATH)
+}
+
+const CHANGES = [flushes(0, 140), flushes(5, 6), drop(0), drop(139), flushes(20, 139), flushes(140, 160), drop(7), flushes(8, 9), drop(150)]
+
+test("a change to one of thousands of tables writes little, and a lost base is noticed", async () => {
+  const machine = new Machine()
+  const manifest = await opened(machine)
+  for (const change of [flushes(0, 2000), flushes(7, 8)]) await machine.settle(manifest.commit(change))
+  expect(machine.disk.contents(PATH).length).toBeLessThan(300)
+  expect(Manifest.open(machine.disk, PATH).state).toEqual(manifest.state)
+  machine.disk.remove(`${PATH}-base`)
+  expect(() => Manifest.open(machine.disk, PATH)).toThrow("manifest-base")
+})
+
+test.each(["write", "sync", "rename", "syncDirectory"] as const)("a refused %s and a loss of power leave the state before or after", async (kind) => {
+  for (const [refused] of CHANGES.entries()) {
+    for (const more of [0, 1]) {
+      const machine = new Machine(refused + 1)
+      const manifest = await opened(machine)
+      let state = EMPTY_MANIFEST
+      let perhaps = state
+      for (const [index, change] of CHANGES.slice(0, refused + 1 + more).entries()) {
+        if (index === refused) machine.disk.failNext(kind, "EIO")
+        perhaps = change(state)
+        const isMade = await machine.settle(manifest.commit(change)).then(() => true, () => false)
+        expect(isMade).toBe(index !== refused)
+        if (isMade) state = perhaps
+      }
+      machine.losePower()
+      const again = await opened(machine)
+      expect([state, perhaps].some((each) => encode(each).equals(encode(again.state))), `change ${refused}`).toBe(true)
+      await machine.settle(again.commit(flushes(30, 31)))
+      expect(encode(Manifest.open(machine.disk, PATH).state).equals(encode(again.state))).toBe(true)
+    }
+  }
+})

@@ -1,0 +1,96 @@
+// The Bloom filter of an SSTable, partitioned by token (sstable-format.ts). Filter blocks come through a cache, so that the filters
+// of a node take a fixed amount of memory however many partitions it has. In memory are the directory of these blocks and the
+// filter of the partitions behind the last one, which is the only filter of a small file.
+import type { Buffer } from "../../runtime/pure.ts"
+import { CorruptionError, readInt32, readUint32 } from "../../data/bytes.ts"
+import type { CachedBlock } from "./block-cache.ts"
+import { BloomFilter } from "./bloom-filter.ts"
+import { FILTER_ENTRY_BYTES } from "./sstable-format.ts"
+
+export class FilterBlock implements CachedBlock {
+  readonly bytes: Buffer
+  readonly start: number
+  readonly size: number
+  readonly filter: BloomFilter
+
+  constructor(bytes: Buffer, start: number, size: number) {
+    this.bytes = bytes
+    this.start = start
+    this.size = size
+    this.filter = BloomFilter.decode(bytes.subarray(start, start + size))
+  }
+
+  movedTo(bytes: Buffer, start: number): FilterBlock {
+    return new FilterBlock(bytes, start, this.size)
+  }
+}
+
+export class FilterDirectory {
+  /** Filter blocks. */
+  readonly count: number
+  readonly #entries: Buffer
+
+  /** Throws CorruptionError; `offset` is where the entries are stored. */
+  constructor(entries: Buffer, offset: number) {
+    if (entries.length % FILTER_ENTRY_BYTES !== 0) throw new CorruptionError("expected whole entries of filter blocks", offset)
+    this.count = entries.length / FILTER_ENTRY_BYTES
+    this.#entries = entries
+  }
+
+  /** The first filter block whose last token is not below this one; `count` when there is none. */
+  blockOf(tokenHigh: number, tokenLow: number): number {
+    const entries = this.#entries
+    let low = 0
+    let high = this.count
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      const at = middle * FILTER_ENTRY_BYTES
+      const lastHigh = readInt32(entries, at)
+      if (lastHigh < tokenHigh || (lastHigh === tokenHigh && readUint32(entries, at + 4) < tokenLow >>> 0)) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  blockOffset(block: number): number {
+    const at = block * FILTER_ENTRY_BYTES
+    return readUint32(this.#entries, at + 8) * 2 ** 32 + readUint32(this.#entries, at + 12)
+  }
+  storedSize(block: number): number {
+    return readUint32(this.#entries, block * FILTER_ENTRY_BYTES + 16)
+  }
+}
+
+export class SSTableFilter {
+  readonly directory: FilterDirectory
+  readonly #last: BloomFilter
+  readonly #load: (block: number) => FilterBlock
+
+  constructor(directory: FilterDirectory, last: BloomFilter, load: (block: number) => FilterBlock) {
+    this.directory = directory
+    this.#last = last
+    this.#load = load
+  }
+
+  /** False: the file has no partition of the token. May read a filter block: throws CorruptFileError, DiskError. */
+  mayContain(tokenHigh: number, tokenLow: number): boolean {
+    const block = this.directory.blockOf(tokenHigh, tokenLow)
+    return (block === this.directory.count ? this.#last : this.#load(block).filter).mayContain(tokenHigh, tokenLow)
+  }
+
+  /** Reads every filter block. Throws as `mayContain` does. */
+  verify(): void {
+    for (let block = 0; block < this.directory.count; block++) this.#load(block)
+  }
+
+  /** In memory while the file is open, outside the cache. */
+  get residentBytes(): number {
+    return this.#last.byteLength + this.directory.count * FILTER_ENTRY_BYTES
+  }
+  /** On the disk. */
+  get storedBytes(): number {
+    let bytes = this.residentBytes
+    for (let block = 0; block < this.directory.count; block++) bytes += this.directory.storedSize(block)
+    return bytes
+  }
+}

@@ -1,0 +1,27 @@
+// A table as compaction strategies see it (compaction/choice.ts).
+import { toBigInt } from "../../data/timestamp.ts"
+import type { CompactionTable } from "../compaction/choice.ts"
+import { type CompactionOptions, parseCompactionOptions } from "../compaction/compaction-options.ts"
+import type { ManifestSSTable } from "../directory/manifest.ts"
+import type { SSTable } from "../sstable/sstable.ts"
+import type { TableStore } from "./table-store.ts"
+
+export function optionsOf(table: TableStore): CompactionOptions {
+  return parseCompactionOptions({ ...table.schema.descriptor.options.compaction, ...table.compactionOverrides })
+}
+
+export function memtableMinTimestamp(table: TableStore): bigint | null {
+  const memtables = [table.active, ...table.flushing].filter(({ isEmpty }) => !isEmpty)
+  return memtables.reduce<bigint | null>((least, { lowest }) => {
+    const one = toBigInt(lowest.high, lowest.low)
+    return least === null || one < least ? one : least
+  }, null)
+}
+
+export function compactionTable({ number, bytes, statistics }: SSTable, { level, arrivedBy, createdAt }: ManifestSSTable, busy: boolean): CompactionTable {
+  const { partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
+  return {
+    number, bytes, level, busy, partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime, arrivedBy, createdAt,
+    minTimestamp: BigInt(statistics.minTimestamp), maxTimestamp: BigInt(statistics.maxTimestamp), firstToken: BigInt(statistics.firstToken), lastToken: BigInt(statistics.lastToken),
+  }
+}

@@ -1,0 +1,73 @@
+// Writers that are faster than compaction, at a thousandth of the real sizes and rates.
+import { expect, test } from "vitest"
+import { CompactionBehindError } from "../directory/errors.ts"
+import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
+import { COLUMN } from "../testing.ts"
+import { SLOW_FROM } from "./write-throttle.ts"
+
+const OPTIONS = { memtableSpaceBytes: 64 << 10, compactionThroughputBytes: 64 << 10, commitlogSegmentBytes: 1 << 20 }
+const OTHER = 1001
+
+function row(number: number, id = 1000): Buffer {
+  return itemMutation(`key ${number}`, 1, { kind: "value", clustering: 0, column: COLUMN.a, value: "x".repeat(60) }, id)
+}
+function tableOf(strategy: string, texts: Readonly<Record<string, string>> = {}): ReturnType<typeof tableWith> {
+  return tableWith({ compaction: strategyOf(strategy, texts), compression: { enabled: "false" } })
+}
+
+/** Fifty writes at a time, as fast as they are taken. Resolves with the most SSTables that compaction was behind. */
+async function write(rig: StoreRig, rows: number): Promise<number> {
+  let most = 0
+  for (let number = 0; number < rows; number += 50) {
+    await Promise.all(Array.from({ length: 50 }, (_, index) => rig.store.apply(row(number + index), "client", null)))
+    most = Math.max(most, rig.store.stats(1000).sstablesBehind)
+  }
+  return most
+}
+
+test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])("%s: writers are slowed to the pace of compaction", async (strategy) => {
+  const rig = await new StoreRig([tableOf(strategy)], { options: { ...OPTIONS, waitingWriteMs: 60_000 } }).open()
+  const most = await rig.settle(write(rig, 10_000))
+  expect(most).toBeGreaterThanOrEqual(SLOW_FROM)
+  expect(most).toBeLessThanOrEqual(20)
+  await rig.quiet()
+  expect(rig.store.stats(1000).sstablesBehind).toBe(0)
+  expect(rig.store.operations.sstableFigures(1000).reduce((sum, { partitions }) => sum + partitions, rig.store.stats(1000).memtablePartitions)).toBe(10_000)
+  expect(Array.from({ length: 50 }, (_, number) => rig.store.apply(row(number), "client", null)).some((each) => each instanceof Promise)).toBe(false)
+})
+
+test("whoever would wait too long is refused and has changed nothing; other tables, and one that is not compacted, are not slowed", async () => {
+  const other = tableWith({}, { id: OTHER })
+  const told: string[] = []
+  const events = { writesSlowed: ({ name }: { name: string }) => void told.push(name) }
+  const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" }), other], { options: OPTIONS, events }).open()
+  const { store } = rig
+  expect(await rig.settle(write(rig, 5000))).toBe(0)
+  await rig.flush()
+  store.setTables([tableOf("SizeTiered"), other])
+  expect(told).toEqual(["t1000"])
+  const burst = Promise.allSettled(Array.from({ length: 200 }, (_, number) => store.apply(row(number), "client", null, 400)))
+  expect(store.apply(row(0, OTHER), "client", null)).not.toBeInstanceOf(Promise)
+  const refused = (await rig.settle(burst)).filter((each) => each.status === "rejected")
+  expect(refused[0]?.reason).toBeInstanceOf(CompactionBehindError)
+  expect(store.stats(1000).memtablePartitions).toBe(200 - refused.length)
+  await rig.settle(store.truncate(1000))
+  expect(store.stats(1000).sstablesBehind).toBe(0)
+})
+
+test("slowed writers do not wait for a far larger compaction that has the only compactor", async () => {
+  const large = tableWith({ compression: { enabled: "false" } }, { id: OTHER })
+  const options = { compactionThroughputBytes: 20_000, concurrentCompactors: 1, commitlogSegmentBytes: 1 << 20 }
+  const rig = await new StoreRig([tableOf("SizeTiered"), large], { options }).open()
+  for (let number = 0; number < 5000; number++) rig.write(row(number, OTHER))
+  await rig.flush()
+  const major = rig.store.compact(OTHER)
+  for (let flushes = 0; flushes < SLOW_FROM + 3; flushes++) {
+    rig.write(row(0))
+    await rig.flush()
+  }
+  await rig.pass(1)
+  expect(rig.store.compactions().map(({ table }) => table)).toEqual([OTHER])
+  expect(rig.store.stats(1000).sstables).toBe(1)
+  await rig.settle(major)
+})
