@@ -174,3 +174,10 @@ export class ByteWriter {
     this.buffer = larger
   }
 }
+
+/** A copy for keeping. `Buffer.from` would keep all 8 KiB of Node's pool alive for a few bytes. */
+export function lastingCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.alloc(bytes.length)
+  copy.set(bytes)
+  return copy
+}

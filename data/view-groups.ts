@@ -29,7 +29,7 @@ export interface FigureSizes {
 
 /** Told once, in the same turn, what a write did to an entry. */
 export interface EntryChange {
-  /** The merged entry in the row format, valid during the call. Null: nothing is stored. */
+  /** Each begins with the merged entry in the row format, and is valid during the call. Null: nothing is stored. */
   changed(before: Buffer | null, after: Buffer | null): void
   /** Storage cannot tell without waiting for the disk. */
   unknown(): void

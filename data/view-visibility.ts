@@ -5,6 +5,7 @@ import { ByteReader } from "./bytes.ts"
 import { partitionKeyValues } from "./partition-key.ts"
 import { FLAG, clusteringStart, decodeClustering, decodeRow, itemFlags, simpleColumnsAt } from "./row-format.ts"
 import type { TableSchema } from "./schema.ts"
+import { compareBytes } from "./types/operations.ts"
 import { entryVisible } from "./view-entry.ts"
 import { viewShape } from "./view-shape.ts"
 
@@ -64,5 +65,5 @@ export class ViewVisibility {
 }
 
 function equal(a: Buffer, aStart: number, aLength: number, b: Buffer, bStart: number, bLength: number): boolean {
-  return aLength === bLength && a.compare(b, bStart, bStart + bLength, aStart, aStart + aLength) === 0
+  return aLength === bLength && compareBytes(a, aStart, aStart + aLength, b, bStart, bStart + bLength) === 0
 }

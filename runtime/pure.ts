@@ -35,10 +35,15 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
 export function md5(...parts: (Uint8Array | string)[]): Buffer {
   const [first] = parts
   // By way of a string: the shortest way through Node.js takes 1.0 us, a Hash object 2.5.
-  if (parts.length === 1 && first !== undefined) return Buffer.from(hashOnce("md5", first, "binary"), "latin1")
+  if (parts.length === 1 && first !== undefined) return Buffer.from(md5Text(first), "latin1")
   const hash = createHash("md5")
   for (const part of parts) hash.update(part)
   return hash.digest()
+}
+
+/** MD5 as 16 characters, one for each byte. */
+export function md5Text(bytes: Uint8Array | string): string {
+  return hashOnce("md5", bytes, "binary")
 }
 
 /** A digest by the name of its algorithm ("SHA-256"); null when there is no such algorithm. */

@@ -15,7 +15,7 @@
 // Versions: the transport's handshake fixes them. A release without figures refuses the command, and the group's rows are read.
 // What is bad about it: every replica sends figures, though those of one are used.
 import { prefixOf } from "../../cql/select/select-groups.ts"
-import { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import { ByteReader, ByteWriter, lastingCopy } from "../../data/bytes.ts"
 import { componentCount } from "../../data/comparator.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -46,7 +46,7 @@ export function stretchOf({ table, target, slices }: ReadCommand): Stretch {
   const slice = slices?.[0]
   assert(target.kind === "partition" && slice !== undefined, "figures are asked of a slice of one partition")
   const depth = groupDepth(table)
-  const boundary = (bound: Uint8Array): Boundary => (componentCount(bound, 0, bound.length) > depth ? new Uint8Array(bound) : null)
+  const boundary = (bound: Uint8Array): Boundary => (componentCount(bound, 0, bound.length) > depth ? lastingCopy(bound) : null)
   const prefix = prefixOf(Buffer.from(slice.start), 0, depth)
   return { token: target.token, key: Buffer.from(target.key), prefix, start: boundary(slice.start), end: boundary(slice.end) }
 }

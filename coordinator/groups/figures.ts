@@ -9,13 +9,14 @@ import { RowReader } from "../../cql/select/select-row-reader.ts"
 import { bindTerms } from "../../cql/select/selection.ts"
 import { type GroupFigures, viewAggregates } from "../../cql/select/view-aggregates.ts"
 import { NO_VALUES } from "../../cql/statements/bind-variables.ts"
-import { ByteReader, ByteWriter, readInt32 } from "../../data/bytes.ts"
+import { expressionCql } from "../../cql/views/expression-tree.ts"
+import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { CELL_KIND, type Row } from "../../data/row.ts"
 import { FLAG, decodeRow, encodeRow, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { livePartOfEntry } from "../../data/view-entry.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
-import { type Buffer, md5 } from "../../runtime/pure.ts"
+import { type Buffer, md5Text } from "../../runtime/pure.ts"
 
 const LANES = 4
 export const FINGERPRINT_BYTES = 4 * LANES
@@ -55,7 +56,17 @@ export class Figures implements GroupFigures {
     this.rows += sign * other.rows
     this.failures += sign * other.failures
     for (let lane = 0; lane < LANES; lane++) this.addToLane(lane, sign * (other.fingerprint[lane] as number))
-    return this.states.every((state, index) => state.merge(other.states[index] as Accumulator, sign))
+    for (let index = 0; index < this.states.length; index++) {
+      if (!(this.states[index] as Accumulator).merge(other.states[index] as Accumulator, sign)) return false
+    }
+    return true
+  }
+
+  reset(): void {
+    if (this.rows > 0) for (const state of this.states) state.reset()
+    this.fingerprint.fill(0)
+    this.rows = this.failures = this.fromSeconds = 0
+    this.untilSeconds = Infinity
   }
 
   addToLane(lane: number, value: number): void {
@@ -79,6 +90,10 @@ export class EntryCounter {
   readonly #reader: RowReader
   readonly #scope: Scope
   readonly #visibility: ViewVisibility
+  readonly #singles: Figures[] = []
+  /** For each call, the first one with the same argument: `sum(n)` and `max(n)` evaluate it once. */
+  readonly #sameAs: readonly number[]
+  readonly #arguments: (Uint8Array | null)[][]
   readonly #livePart = new ByteWriter()
 
   /** REQUIRES: the view has groups. */
@@ -92,6 +107,9 @@ export class EntryCounter {
     const selection = viewAggregates(view, schema)
     this.view = view
     this.#calls = selection.aggregates
+    const texts = this.#calls.map(({ node }) => (node.kind === "function" ? node.arguments.map(expressionCql).join() : ""))
+    this.#sameAs = texts.map((text, index) => (this.#calls[index]?.arguments[0]?.term === undefined ? texts.indexOf(text) : index))
+    this.#arguments = texts.map(() => [null])
     this.#reader = new RowReader(view, selection.fetched, selection.needsCells)
     this.#scope = { row: this.#reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
     this.#visibility = new ViewVisibility(view)
@@ -100,6 +118,14 @@ export class EntryCounter {
   /** Of no entries. */
   empty(): Figures {
     return new Figures(this.#calls.map((call) => call.function.newState() as Accumulator))
+  }
+
+  /** Of one entry, valid until the slot is used again. Null: it changes no figures at any time, as a mask. */
+  single(slot: 0 | 1, key: Buffer, entry: Buffer, nowSeconds: number): Figures | null {
+    const figures = (this.#singles[slot] ??= this.empty())
+    figures.reset()
+    this.add(figures, key, entry, 0, nowSeconds)
+    return figures.rows === 0 && figures.fromSeconds === 0 ? null : figures
   }
 
   /** What `Figures.write` wrote. Throws CorruptionError. */
@@ -120,12 +146,17 @@ export class EntryCounter {
     if (entry !== null) noteExpiries(into, entry, nowSeconds)
     if (!this.#visibility.isVisible(key, bytes, at, nowSeconds)) return
     into.rows++
-    const hash = md5(entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds))
-    for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, readInt32(hash, 4 * lane))
+    const hash = md5Text(entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds))
+    for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
     this.#reader.partition(key)
     this.#reader.row(bytes, at, nowSeconds)
     try {
-      this.#calls.forEach((call, index) => into.states[index]?.add(call.arguments.map((argument) => argument.evaluate(this.#scope))))
+      for (let index = 0; index < this.#calls.length; index++) {
+        const first = this.#sameAs[index] as number
+        const values = this.#arguments[first] as (Uint8Array | null)[]
+        if (first === index) values[0] = this.#calls[index]?.arguments[0]?.evaluate(this.#scope) ?? null
+        into.states[index]?.add(values)
+      }
     } catch (error) {
       // A division by zero, say. It is for a reader to hear of, never for a writer.
       if (!(error instanceof RequestError)) throw error
@@ -139,6 +170,10 @@ export class EntryCounter {
     encodeRow(livePartOfEntry(this.view, entry, nowSeconds), this.#livePart)
     return this.#livePart.view()
   }
+}
+
+function wordOf(text: string, at: number): number {
+  return (text.charCodeAt(at) << 24) | (text.charCodeAt(at + 1) << 16) | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)
 }
 
 function noteExpiries(figures: Figures, { marker, cells }: Row, nowSeconds: number): void {

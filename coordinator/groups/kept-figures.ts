@@ -3,15 +3,19 @@
 import { prefixOf } from "../../cql/select/select-groups.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
+import { itemSize } from "../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type EntryChange, type FigureSizes, GROUP_LEVEL, groupDepth } from "../../data/view-groups.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 import { sendSpans, stretchOf } from "./figure-messages.ts"
-import { EntryCounter, type Figures } from "./figures.ts"
+import { EntryCounter } from "./figures.ts"
 import { SpanWalk } from "./span-walk.ts"
 import { FIGURE_SIZES, GroupSpans, rankOf } from "./spans.ts"
+
+/** Smaller entries cannot make a span much larger than it was weighed. */
+const LARGE_ENTRY_BYTES = 256
 
 interface KeptView {
   readonly counter: EntryCounter
@@ -91,35 +95,29 @@ export class KeptFigures {
     if (group === undefined) return null
     return {
       changed: (before, after) => {
-        if (before !== null && after !== null && before.equals(after)) return
         this.#follow(group, key, clustering, before, after)
         this.#weigh(group)
         this.#makeRoom()
       },
       unknown: () => {
-        group.spans.change(clustering, () => false)
+        group.spans.change(clustering, () => false, false)
         this.#weigh(group)
       },
     }
   }
 
   #follow({ view: { counter }, spans }: KeptGroup, key: Buffer, clustering: Buffer, before: Buffer | null, after: Buffer | null): void {
-    const figuresOf = (entry: Buffer | null): Figures | null => {
-      if (entry === null) return null
-      const figures = counter.empty()
-      counter.add(figures, key, entry, 0, spans.nowSeconds)
-      return figures
-    }
-    const removed = figuresOf(before)
-    const added = figuresOf(after)
+    const removed = before === null ? null : counter.single(0, key, before, spans.nowSeconds)
+    const added = after === null ? null : counter.single(1, key, after, spans.nowSeconds)
     // A new boundary cuts the spans below its rank in two. They are counted again when somebody needs them.
     const rank = before === null ? rankOf(counter.view.keyForms.clustering?.(clustering) ?? clustering, this.#sizes) : 0
+    if (removed === null && added === null && rank === 0) return
     spans.change(clustering, (figures, level) => {
       if (level < rank || !figures.holdsAt(spans.nowSeconds)) return false
       // The new one first: a maximum that stays or rises is never missing then.
       if (added !== null) figures.merge(added, 1)
       return removed === null || figures.merge(removed, -1)
-    })
+    }, after !== null && itemSize(after, 0) > LARGE_ENTRY_BYTES)
   }
 
   /** These count cells that may be gone now, and could not be subtracted. */

@@ -1,5 +1,6 @@
 // One request for the spans of a stretch, answered within one turn, so that no write comes between counting a span and keeping it.
 // Spans that are kept are taken as they are. Missing ones are added up from the level below, and at the bottom counted from entries.
+import { lastingCopy } from "../../data/bytes.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import { type EntryStore, type FigureSizes, GROUP_LEVEL } from "../../data/view-groups.ts"
 import { type Stretch, sliceOf } from "./figure-messages.ts"
@@ -70,7 +71,7 @@ export class SpanWalk {
       const clustering = keyForms.clustering?.(written) ?? written
       // Keys can be chosen so that none is a boundary.
       if (++this.counted < 2 * this.#sizes.entriesPerRead && !this.#bounds(clustering, 0)) return true
-      end = new Uint8Array(clustering)
+      end = lastingCopy(clustering)
       return false
     })
     return { start, end, figures }

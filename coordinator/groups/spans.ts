@@ -26,6 +26,11 @@ export interface Span {
   readonly figures: Figures
 }
 
+interface KeptSpan extends Span {
+  /** As it was last weighed. */
+  bytes: number
+}
+
 /** Of a clustering in key form: from 0 to GROUP_LEVEL. */
 export function rankOf(clustering: Uint8Array, { leafBits, fanoutBits }: FigureSizes): number {
   murmur3Token(clustering, 0, clustering.length)
@@ -45,7 +50,7 @@ export class GroupSpans {
   /** The time of the last reader. Entries that are written are judged at it. */
   nowSeconds = 0
   readonly #view: TableSchema
-  readonly #levels: Span[][] = Array.from({ length: GROUP_LEVEL + 1 }, () => [])
+  readonly #levels: KeptSpan[][] = Array.from({ length: GROUP_LEVEL + 1 }, () => [])
 
   constructor(view: TableSchema) {
     this.#view = view
@@ -59,31 +64,35 @@ export class GroupSpans {
 
   /** In the place of those that it overlaps. */
   keep(level: number, span: Span): void {
-    const spans = this.#levels[level] as Span[]
+    const spans = this.#levels[level] as KeptSpan[]
     const first = this.#firstEnding(spans, span.start, false)
     let end = first
     while (this.#startsBefore(spans[end], span.end)) end++
-    for (const old of spans.splice(first, end - first, span)) this.bytes -= bytesOf(old)
-    this.bytes += bytesOf(span)
+    const kept = { start: span.start, end: span.end, figures: span.figures, bytes: bytesOf(span) }
+    for (const old of spans.splice(first, end - first, kept)) this.bytes -= old.bytes
+    this.bytes += kept.bytes
   }
 
-  /** Calls `follow` for each span that the entry lies in. A span for which it returns false is dropped. */
-  change(clustering: Uint8Array, follow: (figures: Figures, level: number) => boolean): void {
-    this.#levels.forEach((spans, level) => {
+  /** Calls `follow` for each span that the entry lies in, and drops those for which it returns false. `mayGrow`: they are weighed again. */
+  change(clustering: Uint8Array, follow: (figures: Figures, level: number) => boolean, mayGrow: boolean): void {
+    for (let level = 0; level <= GROUP_LEVEL; level++) {
+      const spans = this.#levels[level] as KeptSpan[]
       const index = this.#firstEnding(spans, clustering, true)
       const span = spans[index]
-      if (span === undefined || !this.#startsBefore(span, clustering)) return
-      this.bytes -= bytesOf(span)
-      if (follow(span.figures, level)) this.bytes += bytesOf(span)
-      else spans.splice(index, 1)
-    })
+      if (span === undefined || !this.#startsBefore(span, clustering)) continue
+      const isKept = follow(span.figures, level)
+      if (!isKept) spans.splice(index, 1)
+      const bytes = !isKept ? 0 : mayGrow ? bytesOf(span) : span.bytes
+      this.bytes += bytes - span.bytes
+      span.bytes = bytes
+    }
   }
 
   drop(isUnwanted: (figures: Figures, level: number) => boolean): void {
     this.#levels.forEach((spans, level) => {
       this.#levels[level] = spans.filter(({ figures }) => !isUnwanted(figures, level))
     })
-    this.bytes = this.#levels.flat().reduce((sum, span) => sum + bytesOf(span), 0)
+    this.bytes = this.#levels.flat().reduce((sum, span) => sum + span.bytes, 0)
   }
 
   #startsBefore(span: Span | undefined, end: Boundary): boolean {

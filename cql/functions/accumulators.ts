@@ -1,6 +1,6 @@
 // The running states of COUNT, SUM, AVG, MIN and MAX. Nothing is rounded or wrapped before the result is asked for, so the result
 // does not depend on the order of the rows, and the states of disjoint sets of rows can be added and subtracted.
-import { type ByteReader, type ByteWriter, readInt32 } from "../../data/bytes.ts"
+import { type ByteReader, type ByteWriter, lastingCopy, readInt32 } from "../../data/bytes.ts"
 import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -80,7 +80,7 @@ export class Extreme implements Accumulator {
   }
   add(args: Values): void {
     const value = args[0]
-    if (value !== null && value !== undefined && this.#isNewBest(value, 1)) this.#best = new Uint8Array(value)
+    if (value !== null && value !== undefined && this.#isNewBest(value, 1)) this.#best = lastingCopy(value)
   }
   merge(other: this, sign: Sign): boolean {
     if (other.#best === null) return true
@@ -107,7 +107,7 @@ export class Extreme implements Accumulator {
   }
   read(reader: ByteReader): void {
     this.#holders = readCount(reader)
-    if (this.#holders > 0) this.#best = new Uint8Array(readSized(reader))
+    if (this.#holders > 0) this.#best = lastingCopy(readSized(reader))
   }
 }
 

@@ -23,6 +23,9 @@ export class RowVector {
   runCount = 0
   /** Whether the last `search` met an equal clustering. */
   found = false
+  /** Where the last search among chunks ended. A guess, which is checked before it is used. */
+  #lastPartition = 0
+  #lastPlace = 0
 
   constructor(arena: SlabArena, compare: TableSchema["compareClustering"]) {
     this.#arena = arena
@@ -63,6 +66,10 @@ export class RowVector {
     const directory = this.#ints(rows)
     const directoryAt = intOf(rows)
     const chunks = directory[directoryAt + DIRECTORY.count] as number
+    if (partition === this.#lastPartition) {
+      const place = this.#boundAtLastPlace(rows, clustering, from, to, after)
+      if (place >= 0) return place
+    }
     // The last chunk whose first row is before the bound.
     let low = 0
     let high = chunks
@@ -77,7 +84,26 @@ export class RowVector {
     const chunk = directory[directoryAt + DIRECTORY.chunks + index] as number
     const inChunk = this.#ints(chunk)[intOf(chunk) + CHUNK.count] as number
     const found = this.#boundIn(chunk, CHUNK.rows, inChunk, clustering, from, to, after)
+    this.#lastPartition = partition
+    this.#lastPlace = (index << CHUNK_SHIFT) + found
     return found === inChunk && index < chunks - 1 ? (index + 1) << CHUNK_SHIFT : (index << CHUNK_SHIFT) + found
+  }
+
+  /**
+   * The bound if it is at the last place or right behind it, else -1. A row is often looked for several times in a row: both ends of
+   * its slice, then the write. That takes two or three comparisons in the place of a dozen or more.
+   */
+  #boundAtLastPlace(directory: number, clustering: Uint8Array, from: number, to: number, after: boolean): number {
+    const place = this.#lastPlace
+    const index = place & INDEX_MASK
+    const chunk = this.#chunk(directory, place >>> CHUNK_SHIFT)
+    const ints = this.#ints(chunk)
+    if (index === 0 || index + 1 >= (ints[intOf(chunk) + CHUNK.count] as number)) return -1
+    const at = intOf(chunk) + CHUNK.rows + index
+    if (this.#isBefore(ints[at] as number, clustering, from, to, after)) {
+      return this.#isBefore(ints[at + 1] as number, clustering, from, to, after) ? -1 : place + 1
+    }
+    return this.#isBefore(ints[at - 1] as number, clustering, from, to, after) ? place : -1
   }
 
   /** The address of the row at a place. */

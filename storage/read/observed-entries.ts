@@ -1,17 +1,18 @@
 // The entries of views for whoever keeps figures of them (data/view-groups.ts): reads within one turn, and each entry as it is
 // before and after a write.
-import { readInt32, readUint32 } from "../../data/bytes.ts"
+import { ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { EntryChange, EntryObserver, EntryStore } from "../../data/view-groups.ts"
 import { DiskError } from "../../runtime/disk.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import { type Part, putUpdate } from "../memtable/put-update.ts"
 import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
 import { PartitionMerge } from "../merge/partition-merge.ts"
+import { replacesEntry } from "../merge/row-merge.ts"
 import type { MissingBlock } from "../sstable/sstable.ts"
 import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
@@ -52,6 +53,8 @@ class ObservedTable implements Observation {
   readonly #observer: EntryObserver
   readonly #pace: StoreState["pace"]
   readonly #merge = new PartitionMerge()
+  readonly #before = new ByteWriter()
+  readonly #after = new ByteWriter()
 
   constructor(table: TableStore, observer: EntryObserver, pace: StoreState["pace"]) {
     this.#table = table
@@ -76,11 +79,12 @@ class ObservedTable implements Observation {
     const clustering = clusteringOf(bytes, item)
     const token = { high: readInt32(bytes, mutation + MUTATION_TOKEN_AT), low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4) }
     const slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
-    const before = this.#entry(token, key, slices)
+    const before = this.#entry(token, key, slices, this.#before)
     putUpdate(active, bytes, mutation, update, part)
     if (before === undefined) return change.unknown()
-    const isAsWritten = before === null && this.#merge.covering(clustering, 0, clustering.length) === null && schema.dropped === null
-    const after = isAsWritten ? bytes.subarray(item, item + itemSize(bytes, item)) : this.#entry(token, key, slices)
+    const isAlone = before === null || replacesEntry(schema, bytes, item, before, 0)
+    const isAsWritten = isAlone && this.#merge.covering(clustering, 0, clustering.length) === null && schema.dropped === null
+    const after = isAsWritten ? copied(bytes, item, this.#after) : this.#entry(token, key, slices, this.#after)
     if (after === undefined) change.unknown()
     else change.changed(before, after)
   }
@@ -100,7 +104,7 @@ class ObservedTable implements Observation {
   }
 
   /** A copy. Null: there is none. Undefined: the disk is slow or fails, and a write neither waits nor fails for figures. */
-  #entry(token: Token, key: Buffer, slices: readonly ClusteringSlice[]): Buffer | null | undefined {
+  #entry(token: Token, key: Buffer, slices: readonly ClusteringSlice[], into: ByteWriter): Buffer | null | undefined {
     const merge = this.#merge
     try {
       if (this.#table.sstables.length > 0 && this.#pace.shouldWait()) {
@@ -109,7 +113,7 @@ class ObservedTable implements Observation {
         if (missing.length > 0) return undefined
       }
       begin(merge, this.#table, token, key, slices)
-      return merge.next() ? Buffer.from(merge.bytes.subarray(merge.at, merge.end)) : null
+      return merge.next() ? copied(merge.bytes, merge.at, into) : null
     } catch (error) {
       // The read that counts the entry again meets the failure too, and reports it.
       if (error instanceof DiskError || error instanceof CorruptFileError) return undefined
@@ -124,6 +128,13 @@ function begin(merge: PartitionMerge, table: TableStore, token: Token, key: Buff
   merge.open(table.schema)
   table.addSources(merge, token.high, token.low, key, slices)
   merge.begin(slices, false, table.tombstones)
+}
+
+/** A buffer that begins with the item. */
+function copied(bytes: Buffer, item: number, into: ByteWriter): Buffer {
+  into.reset()
+  into.copy(bytes, item, item + itemSize(bytes, item))
+  return into.buffer
 }
 
 function clusteringOf(bytes: Buffer, item: number): Buffer {
