@@ -33,6 +33,11 @@ const VIEWS: readonly { readonly name: string; readonly text: string }[] = [
     text: `CREATE MATERIALIZED VIEW IF NOT EXISTS ${KEYSPACE}.cities_by_population AS SELECT population, id, name, country FROM ${KEYSPACE}.cities
   WHERE population IS NOT NULL AND id IS NOT NULL PRIMARY KEY (population, id)`,
   },
+  {
+    name: "countries",
+    text: `CREATE MATERIALIZED VIEW IF NOT EXISTS ${KEYSPACE}.countries AS
+  SELECT country, count(*) AS cities, sum(CAST(population AS bigint)) AS people FROM ${KEYSPACE}.cities GROUP BY country`,
+  },
 ]
 
 export async function createAtlas(client: Client, replicationFactor: number): Promise<void> {
@@ -95,6 +100,6 @@ export async function createViews(client: Client, nodes: () => number, progress:
     }
     if (building.length === 0) return
     progress(building)
-    await new Promise((resolve) => setTimeout(resolve, 200))
+    await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }

@@ -61,7 +61,7 @@ async function createViewsWithFigures(client: Client, cluster: LocalCluster, say
   const startedMs = performance.now()
   let waited = false
   await createViews(client, running, (building) => {
-    if (!waited) say(`Building ${building.join(" and ")}`)
+    if (!waited) say(`Building ${building.join(", ")}`)
     waited = true
   })
   const nodes = running()
@@ -70,7 +70,7 @@ async function createViewsWithFigures(client: Client, cluster: LocalCluster, say
 
 async function showQueries(client: Client, say: (line: string) => void): Promise<void> {
   const queries = [
-    `SELECT count(*) FROM ${KEYSPACE}.cities_by_country WHERE country = 'CH'`,
+    `SELECT cities, people FROM ${KEYSPACE}.countries WHERE country = 'CH'`,
     `SELECT name, country FROM ${KEYSPACE}.cities_by_population WHERE population = 100000 LIMIT 3`,
   ]
   for (const query of queries) {

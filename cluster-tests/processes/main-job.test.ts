@@ -1,6 +1,7 @@
 // The main job at its whole size: the cities of the world on three processes, one of them killed during the load, then
 // random updates that move view keys, delete rows and set TTLs. Every view row must be the query over the base, at ALL,
 // from each node.
+import { readFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { createAtlas, createViews, loadCities, readCities } from "../../node/atlas.ts"
@@ -52,15 +53,39 @@ test("load with one node killed on the way", async () => {
   expect(found.size).toBe(cities.length)
 })
 
+test("the README's first session gives what it shows", async () => {
+  const client = await cluster.client(1)
+  await createViews(client, () => 3, () => undefined)
+  const session = /```sql\n([^`]+)```/.exec(readFileSync(new URL("../../README.md", import.meta.url), "utf8"))?.[1] ?? ""
+  expect(session).toContain("atlas.countries")
+  for (const step of session.split("cqlsh> ").slice(1)) {
+    const [statement = "", , ...shown] = step.trim().split("\n")
+    const { rows } = await client.execute(statement, [], { consistency: types.consistencies.all })
+    expect((rows ?? []).map((row) => row.values().join("|"))).toEqual(shown.map((line) => line.replaceAll(" ", "")))
+  }
+})
+
 test("views equal the base after 20,000 random updates, from every node", async () => {
   const clients = [await cluster.client(1), await cluster.client(2), await cluster.client(3)]
   await createViews(clients[0] as Client, () => 3, () => undefined)
+  // From here on the replicas keep figures, which must follow the updates.
+  await wrongCountries(clients[0] as Client)
   await randomUpdates(clients)
   // While a cell expires between the two scans they differ; then they are compared again.
   for (const client of clients) {
     await cluster.until("equal", () => checkViews(client, "atlas.cities", SHAPES), (texts) => texts.length === 0, 60_000)
   }
+  await cluster.until("summed", () => wrongCountries(clients[1] as Client), (texts) => texts.length === 0, 60_000)
 })
+
+/** Lines that the view `countries` has and a count over `cities_by_country` has not, or the reverse. */
+async function wrongCountries(client: Client): Promise<string[]> {
+  const lines = async (text: string): Promise<Set<string>> =>
+    new Set((await client.execute(text, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()))
+  const counted = await lines("SELECT country, count(*), sum(CAST(population AS bigint)) FROM atlas.cities_by_country GROUP BY country")
+  const shown = await lines("SELECT country, cities, people FROM atlas.countries")
+  return [...counted, ...shown].filter((line) => counted.has(line) !== shown.has(line))
+}
 
 async function randomUpdates(clients: readonly Client[]): Promise<void> {
   const cities = readCities()
