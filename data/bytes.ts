@@ -181,3 +181,11 @@ export function lastingCopy(bytes: Uint8Array): Buffer {
   copy.set(bytes)
   return copy
 }
+
+/** A copy of `source[from, to)`, without the view that `Buffer.from(source.subarray(…))` makes on the way. */
+export function copyOf(source: Uint8Array, from: number, to: number): Buffer {
+  const copy = Buffer.allocUnsafe(to - from)
+  if (copy.length > 4 * SHORT) copy.set(source.subarray(from, to))
+  else for (let index = from; index < to; index++) copy[index - from] = source[index] as number
+  return copy
+}

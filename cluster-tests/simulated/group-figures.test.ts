@@ -13,6 +13,7 @@ import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import type { ClientOptions } from "../../simulation/simulated-client.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
+import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { Store } from "../../storage/store.ts"
 
 const ROWS = 300
@@ -22,7 +23,7 @@ const SIZES: FigureSizes = { leafBits: 2, fanoutBits: 2, entriesPerRead: 100, mo
 /** One group of ROWS rows, whose figures all nodes keep. */
 async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes> = () => ({})) {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes, simulation: { bodies: { flush, compact } },
+    seed: 1, nodes, simulation: { bodies: { flush, compact, ingest } },
     configure: (node) => ({ hasViewExtensions: true, figureSizes: { ...SIZES, ...sizes(node) } }),
   })
   const run = (text: string, options: ClientOptions = {}, node = 1) =>
@@ -81,12 +82,20 @@ test("figures follow writes, flushes and purges; a maximum that goes or a cell t
   expect(await cost()).toBe(0)
 })
 
-test("entries that a scrub takes out, or a TRUNCATE, leave the figures", async () => {
+test("figures notice entries that a scrub takes out, that are streamed in, and that are truncated", async () => {
   const { cluster, view, run, store, shown, entries } = await start(1)
-  const clustering = Buffer.from((entries().at(-1) as Row).clustering)
+  const last = entries().at(-1) as Row
+  const clustering = Buffer.from(last.clustering)
   const { scrub } = store(1)
   await cluster.wait(scrub.replace(view.id, [{ watch: scrub.watch(view.id, KEY, clustering), key: KEY, clustering, mutation: null }]))
   expect(await shown()).toEqual(["299 44551 298"])
+  const mutation = mutationOf({ view, key: KEY }, last)
+  const memory = new SharedArrayBuffer(mutation.length)
+  mutation.copy(Buffer.from(memory))
+  const endCopy = store(1).operations.beginCopy(view.id)
+  await cluster.wait(store(1).operations.ingest(view.id, [{ memory, isVoid: () => false }]))
+  endCopy()
+  expect(await shown()).toEqual(["300 44850 299"])
   await run("TRUNCATE k.t")
   expect(await shown()).toEqual([])
   expect(cluster.node(1).coordinator.figures.bytes).toBe(0)

@@ -18,6 +18,8 @@ import { digestRows } from "./row-walk.ts"
 
 const ANSWER_TIMEOUT_MS = 5000
 const ASK_AGAIN_MS = 100
+/** Unless the table is written to. */
+const DIGEST_KEPT_MS = 10_000
 
 type Answer = { readonly state: "pending" } | { readonly state: "built"; readonly digest: Buffer } | { readonly state: "silent" }
 
@@ -34,6 +36,8 @@ export class BuildAgreement {
   /** View to the ranges this node has built, as `nameOf`. */
   readonly #built = new Map<number, Set<string>>()
   readonly #asked = new Map<number, { readonly resolve: (answer: Answer) => void; readonly timer: Timer }>()
+  /** By base table and range: every view that is being built, and every other replica, wants the same one. */
+  readonly #digests = new Map<string, { readonly changes: number; readonly atMs: number; readonly digest: Promise<Buffer> }>()
   #lastRequest = 0
 
   constructor(options: BuildAgreementOptions) {
@@ -55,14 +59,27 @@ export class BuildAgreement {
 
   /** True when `node` has built the range from the rows that this node has too. `goesOn` false: nobody needs the answer any more. */
   async hasBuilt(node: number, view: number, base: TableSchema, range: TokenRange, goesOn: () => boolean): Promise<boolean> {
-    const { liveness, clock, store } = this.#options
+    const { liveness, clock } = this.#options
     while (goesOn() && liveness.isAlive(node)) {
       const answer = await this.#ask(node, view, range)
       if (answer.state === "silent") return false
-      if (answer.state === "built") return answer.digest.equals(await digestRows(store(), base, range))
+      if (answer.state === "built") return answer.digest.equals(await this.#digest(base, range))
       await clock.sleep(ASK_AGAIN_MS)
     }
     return false
+  }
+
+  async #digest(base: TableSchema, range: TokenRange): Promise<Buffer> {
+    const store = this.#options.store()
+    const atMs = this.#options.clock.monotonicMs()
+    for (const [name, known] of this.#digests) if (atMs - known.atMs > DIGEST_KEPT_MS) this.#digests.delete(name)
+    const name = `${base.id} ${nameOf(range)}`
+    const changes = store.scrub?.changes(base.id)
+    const known = this.#digests.get(name)
+    if (known !== undefined && known.changes === changes) return known.digest
+    const digest = digestRows(store, base, range)
+    if (changes !== undefined) this.#digests.set(name, { changes, atMs, digest })
+    return digest
   }
 
   #ask(node: number, view: number, range: TokenRange): Promise<Answer> {
@@ -98,7 +115,7 @@ export class BuildAgreement {
       return
     }
     // A read that fails is not answered: the other builds the range itself.
-    digestRows(this.#options.store(), base, range).then((digest) => this.#answer(from, requestId, digest), () => undefined)
+    this.#digest(base, range).then((digest) => this.#answer(from, requestId, digest), () => undefined)
   }
 
   #answer(to: number, requestId: number, digest: Buffer | null): void {

@@ -8,15 +8,13 @@
 //
 // Every few seconds the walk waits until all that it has owed is discharged, and notes its place: a restart goes on from there, unless
 // the view or the owners of ranges have changed. Pause and rate are those of the job `build-ID` (job-pace.ts).
-import type { LocalStore, RowView } from "../../data/local-store.ts"
+import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { fractionWalked, restOf, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { keysToNotify } from "../../data/view-entry.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { Buffer } from "../../runtime/pure.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
@@ -24,6 +22,7 @@ import { jobId } from "../cluster/view-jobs.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import { allReplicasTell } from "./base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
+import { BuildSink } from "./build-sink.ts"
 import { CHECKPOINT_MS, type CheckpointFile, Checkpoints } from "./checkpoints.ts"
 import { JobPace, type JobProgress } from "./job-pace.ts"
 import type { Outbox } from "./outbox.ts"
@@ -31,7 +30,7 @@ import { walkRows } from "./row-walk.ts"
 import { allViews, baseTableOf, isUnchanged } from "./view-state.ts"
 
 /** The walk waits while more obligations than this are open: few enough that an owner takes them from one read of the row. */
-const MAX_OPEN = 750
+const MAX_OPEN = 2000
 const RETRY_MS = 1000
 
 export interface ViewBuilderOptions {
@@ -140,7 +139,7 @@ export class ViewBuilder {
     for (const [index, { range, first }] of owned.entries()) {
       const left = from === null || index > from.index ? range : index === from.index ? restOf(range, from.token) : null
       const step = async (work: OpenWork, newRows: number): Promise<boolean> => {
-        const token = work.token ?? range.start
+        const token = work.sink.token ?? range.start
         pace.reached(fractionWalked(ranges, index, token))
         if (clock.monotonicMs() - savedMs >= CHECKPOINT_MS) {
           await work.below(0)
@@ -183,12 +182,12 @@ export class ViewBuilder {
     let paid = 0
     const pause = async (): Promise<boolean> => {
       await work.below(MAX_OPEN)
-      const rows = work.rows - paid
-      paid = work.rows
+      const rows = work.sink.rows - paid
+      paid = work.sink.rows
       return step(work, rows)
     }
-    if (await walkRows(this.#options.store(), base, range, (row) => work.add(row), pause)) await work.below(0)
-    return work.rows
+    if (await walkRows(this.#options.store(), base, range, work.sink, pause)) await work.below(0)
+    return work.sink.rows
   }
 
   /** First those that this node builds itself. None wraps around. */
@@ -208,30 +207,17 @@ export class ViewBuilder {
 
 /** The obligations of one walk that are not discharged yet. */
 class OpenWork {
-  /** Of the last row. */
-  token: Token | null = null
-  rows = 0
-  readonly #base: TableSchema
-  readonly #view: TableSchema
-  readonly #outbox: Outbox
+  readonly sink: BuildSink
   #open = 0
   #limit = 0
   #wake: (() => void) | null = null
 
   constructor(base: TableSchema, view: TableSchema, outbox: Outbox) {
-    this.#base = base
-    this.#view = view
-    this.#outbox = outbox
-  }
-
-  add(state: RowView): void {
-    this.rows++
-    this.token = { high: state.token.high, low: state.token.low }
-    const { key, row } = state
-    for (const viewKey of keysToNotify(this.#base, this.#view, null, state, state)) {
+    const discharged = (): void => this.#discharged()
+    this.sink = new BuildSink(base, view, (obligation) => {
       this.#open++
-      this.#outbox.addBuilt({ base: this.#base.id, view: this.#view.id, key: Buffer.from(key), clustering: Buffer.from(row.clustering), viewKey }, () => this.#discharged())
-    }
+      outbox.addBuilt(obligation, discharged)
+    })
   }
 
   /** Resolves once at most `limit` obligations are open. */

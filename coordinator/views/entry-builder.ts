@@ -19,6 +19,7 @@ import { clusteringStartOf, decodeObligation, isSameRow, keyEndOf, keyStart, tok
 import { readRowView } from "./read-row.ts"
 
 const FIRST_ROW_BYTES = 1024
+const NO_BYTES = Buffer.alloc(0)
 
 /** `null`: nothing is known of the row any more. Bytes are valid until the next entry is built. */
 export type BuiltEntry = Buffer | null
@@ -122,7 +123,7 @@ class RowReader implements DirectRead, DirectSink {
     murmur3Token(obligation, keyStart, this.key.length)
     this.tokenHigh = tokenHigh
     this.tokenLow = tokenLow
-    const clustering = obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
+    const clustering = base.clustering.length === 0 ? NO_BYTES : obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
     this.slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
     return store.readDirect(this, this) && this.#isFound ? this.#bytes : null
   }

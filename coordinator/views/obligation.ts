@@ -135,13 +135,13 @@ export function readObligation(reader: ByteReader): ObligationRecord {
   const view = reader.uint32("view")
   const viewKeyAt = reader.at
   const viewKey = reader.bytes(reader.remaining, "view key")
-  checkValues(viewKey, viewKeyAt)
+  checkValues(viewKey, 0, viewKeyAt)
   return { selfWritten: (flags & SELF_WRITTEN) !== 0, base, incarnation, counter, token, key, clustering, view, viewKey: decodeClustering(viewKey) }
 }
 
-/** Throws CorruptionError unless the bytes are whole [bytes] values. */
-function checkValues(bytes: Buffer, offset: number): void {
-  let at = 0
+/** Throws CorruptionError unless whole [bytes] values follow `from`. `offset`: of the bytes, for the message. */
+function checkValues(bytes: Buffer, from: number, offset: number): void {
+  let at = from
   while (at + 4 <= bytes.length) {
     const size = readInt32(bytes, at)
     if (size < 0) break
@@ -162,7 +162,7 @@ export function checkObligation(bytes: Buffer): void {
   const clusteringAt = KEY_AT + readUint16(bytes, KEY_SIZE_AT)
   const viewAt = clusteringAt + 2 + (clusteringAt + 2 <= size ? readUint16(bytes, clusteringAt) : size)
   if (viewAt + 4 > size) decodeObligation(bytes)
-  else checkValues(bytes.subarray(viewAt + 4), viewAt + 4)
+  else checkValues(bytes, viewAt + 4, 0)
 }
 
 export function isSelfWritten(bytes: Buffer): boolean {

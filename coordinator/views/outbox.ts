@@ -26,11 +26,9 @@ import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
-import { ByteWriter } from "../../data/bytes.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Trace } from "../requests/trace.ts"
-import { viewPartitionKey } from "./entry-mutation.ts"
-import { type ObligationFields, baseOf, checkObligation, encodeObligation, isSelfWritten, keyEndOf, keyStart, nameOf, tokenHighOf, tokenLowOf, viewOf } from "./obligation.ts"
+import { baseOf, checkObligation, isSelfWritten, keyEndOf, keyStart, nameOf, tokenHighOf, tokenLowOf, viewOf } from "./obligation.ts"
 import { type Backlog, Overflow } from "./overflow.ts"
 import { LogHolds } from "./log-holds.ts"
 import { Obligation } from "./outbox-obligation.ts"
@@ -66,8 +64,6 @@ export interface OutboxOptions {
   readonly maxOpen: number
   readonly backlog: Backlog
 }
-
-type BuiltObligation = Pick<ObligationFields, "base" | "view" | "key" | "clustering" | "viewKey">
 
 export class Outbox {
   readonly times = new VersionTimes()
@@ -215,15 +211,7 @@ export class Outbox {
   }
 
   /** An obligation of the view builder: in memory only, since an unfinished build goes on from before it. `onDone` when it is discharged. */
-  addBuilt(fields: BuiltObligation, onDone: () => void): void {
-    const view = this.#options.current().schema.tableById(fields.view)
-    if (view === null) {
-      onDone()
-      return
-    }
-    const out = new ByteWriter(128)
-    encodeObligation({ ...fields, selfWritten: false, incarnation: 0, counter: 0, token: tokenOf(viewPartitionKey(view, fields.viewKey)) }, out)
-    const bytes = out.take()
+  addBuilt(bytes: Buffer, onDone: () => void): void {
     const obligation = this.#upsert(nameOf(bytes), bytes)
     const before = obligation.onDone
     obligation.onDone = before === null ? onDone : () => { before(); onDone() }

@@ -1,6 +1,6 @@
 // A walk over this node's rows of a table in a token range, a step at a time: what the view builder does twice, once to
 // make entries and once to compare with another replica.
-import { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import { ByteReader, ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../data/local-store.ts"
 import { coveringDeletion, mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -13,9 +13,8 @@ const ROWS_PER_STEP = 250
 /** Bytes hashed at once. A function of the rows alone, so that equal rows give equal digests on every node. */
 const HASHED_AT_ONCE = 64 * 1024
 
-/** Calls `row` for each row of the range (no static rows), with what covers it; between steps waits for `pause`. False when `pause` says to stop. */
-export async function walkRows(store: LocalStore, table: TableSchema, range: TokenRange, row: (view: RowView) => void, pause: () => Promise<boolean>): Promise<boolean> {
-  const sink = new RowViewSink(table, row)
+/** Hands the range to the sink; between steps waits for `pause`. False when `pause` says to stop. */
+export async function walkRows(store: LocalStore, table: TableSchema, range: TokenRange, sink: RowSink, pause: () => Promise<boolean>): Promise<boolean> {
   const cursor = store.cursor(table.id, range, null)
   try {
     for (;;) {
@@ -76,11 +75,13 @@ class DigestSink implements RowSink {
   readonly #out = new ByteWriter(HASHED_AT_ONCE * 2)
   #digest: Buffer = Buffer.alloc(16)
   #key: Buffer = Buffer.alloc(0)
+  #tokenLow = 0
 
-  partition(_token: Token, key: Uint8Array, deletion: Deletion | null): void {
+  partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
     // A partition that goes on after a step is announced again: its key counts once.
-    if (this.#key.equals(key)) return
-    this.#key = Buffer.from(key)
+    if (token.low === this.#tokenLow && this.#key.equals(key)) return
+    this.#tokenLow = token.low
+    this.#key = copyOf(key, 0, key.length)
     this.#out.uint16(key.length)
     this.#out.bytes(key)
     if (deletion !== null) this.#out.timestamp(deletion.timestampHigh, deletion.timestampLow)
@@ -89,7 +90,7 @@ class DigestSink implements RowSink {
     encodeRangeTombstone(tombstone, this.#out)
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
-    const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    const source = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     if ((itemFlags(source, from) & FLAG.static) !== 0) return true
     this.#out.copy(source, from, to)
     if (this.#out.length >= HASHED_AT_ONCE) this.#fold()

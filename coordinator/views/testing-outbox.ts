@@ -52,18 +52,19 @@ export class Setting implements Delivery {
 
   /** A record that says that the view key `a` must hear of row p/q. */
   add(a: string, { selfWritten = true, p = "p", q = "q", position = this.store.append() }: { selfWritten?: boolean; p?: string; q?: string; position?: LogPosition } = {}): LogPosition {
-    const out = new ByteWriter()
-    const viewKey = [Buffer.from(a), Buffer.from(p), Buffer.from(q)]
-    encodeObligation({ selfWritten, view: VIEW_ID, base: 1000, incarnation: 1, counter: ++this.#counter, token: tokenOf(Buffer.from(a)), key: Buffer.from(p), clustering: encodeClustering([Buffer.from(q)]), viewKey }, out)
+    const out = this.#encode(a, p, q, selfWritten)
     this.store.owed.set(position.segment, [...(this.store.owed.get(position.segment) ?? []), out.take()])
     this.outbox.add(out.take(), position)
     return position
   }
   addBuilt(a: string, done: () => void): void {
-    this.outbox.addBuilt(
-      { view: VIEW_ID, base: 1000, key: Buffer.from("p"), clustering: encodeClustering([Buffer.from("q")]), viewKey: [Buffer.from(a), Buffer.from("p"), Buffer.from("q")] },
-      done,
-    )
+    this.outbox.addBuilt(this.#encode(a, "p", "q", false).take(), done)
+  }
+  #encode(a: string, p: string, q: string, selfWritten: boolean): ByteWriter {
+    const out = new ByteWriter()
+    const viewKey = [Buffer.from(a), Buffer.from(p), Buffer.from(q)]
+    encodeObligation({ selfWritten, view: VIEW_ID, base: 1000, incarnation: 1, counter: ++this.#counter, token: tokenOf(Buffer.from(a)), key: Buffer.from(p), clustering: encodeClustering([Buffer.from(q)]), viewKey }, out)
+    return out
   }
   acknowledge(sent: readonly Sent[]): void {
     this.#answer(sent, false)

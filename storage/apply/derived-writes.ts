@@ -1,8 +1,8 @@
 // Writes to tables with views: what follows for the views is found first and goes into the same log record.
 import type { Derive, LogPosition } from "../../data/local-store.ts"
 import { ofSharedState } from "../../runtime/bugs.ts"
-import { Buffer, type Maybe } from "../../runtime/pure.ts"
-import { readUint32 } from "../../data/bytes.ts"
+import type { Buffer, Maybe } from "../../runtime/pure.ts"
+import { copyOf, readUint32 } from "../../data/bytes.ts"
 import { RECORD_KIND, type RecordKind } from "../log/commit-log-format.ts"
 import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
@@ -61,7 +61,7 @@ export class DerivedWrites {
       const { obligations } = derived
       for (let at = 0; at < obligations.length; ) {
         const end = at + 4 + readUint32(obligations.buffer, at)
-        events.obligation(Buffer.from(obligations.buffer.subarray(at + 4, end)), position, false)
+        events.obligation(copyOf(obligations.buffer, at + 4, end), position, false)
         at = end
       }
       return position

@@ -1,5 +1,6 @@
 // A slow walk over a token range, a bounded number of rows at a time. Between two calls nothing is kept open but the place
 // that was reached, so that flushes and compactions go on; each call reads what is there then.
+import { copyOf } from "../../data/bytes.ts"
 import type { CursorPosition, RowCursor, RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -7,7 +8,6 @@ import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-
 import type { TableSchema } from "../../data/schema.ts"
 import { MIN_TOKEN, equalTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { Buffer } from "../../runtime/pure.ts"
 import { asBuffer } from "./read-run.ts"
 
 type Read = (command: ReadCommand, sink: RowSink, isEnough: () => boolean) => Promise<void> | void
@@ -28,7 +28,7 @@ class CountingSink implements RowSink {
   }
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
     this.#left--
-    this.after = { token, key: Buffer.from(key), clustering: null }
+    this.after = { token, key: copyOf(key, 0, key.length), clustering: null }
     this.#sink.partition(token, key, deletion)
   }
   rangeTombstone(tombstone: RangeTombstone): void {
@@ -46,7 +46,7 @@ class CountingSink implements RowSink {
     // Without clustering columns the row was all of its partition, which `after` says already.
     if (clusteringStart(from) === clusteringEnd(buffer, from)) return false
     const { token, key } = this.after as NonNullable<ReadCommand["after"]>
-    this.after = { token, key, clustering: Buffer.from(buffer.subarray(clusteringStart(from), clusteringEnd(buffer, from))) }
+    this.after = { token, key, clustering: copyOf(buffer, clusteringStart(from), clusteringEnd(buffer, from)) }
     return false
   }
   partitionEnd(): void {

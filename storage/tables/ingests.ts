@@ -79,6 +79,7 @@ export class Ingests {
     if (!(await this.#files.commit(table, generation, { sstables: (old) => [place, ...old] }))) return false
     table.places.set(place.number, place)
     table.sstables = [sstable, ...table.sstables]
+    table.changes++
     table.observed?.lost()
     table.tombstones.clear()
     return true
