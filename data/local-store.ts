@@ -138,6 +138,8 @@ export interface StoreEvents {
   repairedBefore?(table: TableId): number
   /** The second as of which a view that is not immediate is read: what was alive then must stay. Null: it is read as of now. */
   refreshedAt?(view: TableSchema): number | null
+  /** What died from this second on is kept whatever gc_grace_seconds says: a replica may have missed it. Not to answer means Infinity. */
+  purgeableBefore?(table: TableId): number
   /** A compaction has ended well. */
   compacted?(record: CompactionRecord): void
   /** Writes to the table are slowed from now on: its compaction is so many SSTables behind. */

@@ -10,6 +10,7 @@ import { TlsFiles } from "../runtime/real/tls-files.ts"
 import { WsNetwork } from "../runtime/real/ws-network.ts"
 import { openStore } from "../storage/open-store.ts"
 import { startAdminHttp } from "./admin-http.ts"
+import { SupersededError } from "./members/self-replacement.ts"
 import { AuditLog } from "./security/audit-log.ts"
 import type { NodeConfig } from "./config.ts"
 import type { EncryptionSettings } from "./security/encryption-settings.ts"
@@ -46,8 +47,17 @@ export class ClusterNode {
     const parts = await wireNode(ports, config, log, NODE_EVENTS)
     const delay = new EventLoopDelay(ports.clock)
     const admin = await startAdmin(parts, faults, delay)
-    await startNode(parts)
-    return new ClusterNode(parts, admin, delay)
+    const node = new ClusterNode(parts, admin, delay)
+    try {
+      await startNode(parts)
+      return node
+    } catch (error) {
+      if (!(error instanceof SupersededError)) throw error
+      log.warn(error.message)
+      await node.stop()
+      admin.closeAllConnections()
+      return ClusterNode.start(config, log)
+    }
   }
 
   /** Drains: answers what is in flight, then closes. Safe to call twice. */

@@ -2,7 +2,7 @@
 //
 //   1. The disk has an age: a number in a file, which rises with each start that serves, and every MARK_MS in which something was written to the log.
 //   2. Heartbeats tell the age once it is durable, and the others remember the highest.
-//   3. A node that starts asks them. One whose disk is younger than what they remember does not serve, however often it is started.
+//   3. A node that starts asks them. One whose disk is younger than what they remember does not serve from it (members/self-replacement.ts).
 //
 // What is bad about it: a copy taken less than MARK_MS before the node ended passes for the disk itself, as after a loss of power. And what
 // the others remember is in memory: when all of them have been started anew, nobody knows.

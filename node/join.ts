@@ -9,12 +9,14 @@
 //             [ "empty", whether it is listed first, host id ]   no member either
 //
 // And a member that starts asks whether it still is one: [ "member?", host id ], answered by
-// [ "member", metadata epoch, whether it is, the highest age of its disk that was heard of ].
+// [ "member", metadata epoch, whether it is, the highest age of its disk that was heard of, whether it was away for too long,
+//   whether all other owners are up ].
 //
 // A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
 import { mayBegin } from "../coordinator/cluster/moves.ts"
 import type { MetadataState } from "../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../coordinator/cluster/token-allocation.ts"
+import { longestAbsenceSeconds } from "../coordinator/repair/purge-guard.ts"
 import type { NodeDescriptor } from "../data/topology.ts"
 import type { JoinNetwork, NodeNetwork } from "../runtime/network.ts"
 import { type NodeConfig, parseEndpoint } from "./config.ts"
@@ -22,6 +24,7 @@ import { type ControlMessage, decodeControl, encodeControl } from "./control-mes
 import type { DiskAge } from "./disk-age.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { Log } from "./log.ts"
+import type { Absences } from "./members/absences.ts"
 import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "./metadata-service.ts"
 import type { NodePorts } from "./ports.ts"
@@ -94,16 +97,25 @@ export interface Returning {
   readonly age: number
 }
 
+export interface NotBack {
+  /** It has left the cluster, its disk is an old copy, or deletions that it has missed may be purged. */
+  readonly why: "left" | "old" | "away"
+  readonly areOthersUp: boolean
+}
+
 /**
- * Why the node may not come back, as somebody says who knows more than it: it has left the cluster, or its disk is an old copy. Null: nobody says so.
+ * Why the node may not come back, as somebody says who knows more than it. Null: nobody says so.
  * Never rejects.
  */
-export async function whyNotBack(network: JoinNetwork, { hostId, epoch, age }: Returning, targets: Iterable<string>, defaultPort: number): Promise<"left" | "old" | null> {
+export async function whyNotBack(network: JoinNetwork, { hostId, epoch, age }: Returning, targets: Iterable<string>, defaultPort: number): Promise<NotBack | null> {
   const question = encodeControl(["member?", hostId])
   const answers = await Promise.all(Array.from(targets, (target) => ask(network, target, defaultPort, question)))
   const said = answers.filter((answer) => typeof answer !== "string" && answer[0] === "member")
-  if (said.some((answer) => Number(answer[1]) > epoch && answer[2] === false)) return "left"
-  return said.some((answer) => Number(answer[3] ?? 0) > age) ? "old" : null
+  const areOthersUp = said.some((answer) => answer[5] === true)
+  if (said.some((answer) => Number(answer[1]) > epoch && answer[2] === false)) return { why: "left", areOthersUp }
+  if (said.some((answer) => Number(answer[3] ?? 0) > age)) return { why: "old", areOthersUp }
+  // One node alone may have been the one that was cut off.
+  return said.filter((answer) => answer[4] === true).length * 2 > said.length ? { why: "away", areOthersUp } : null
 }
 
 /** Null: the bytes are no such question. Whoever reaches the port may send anything. */
@@ -128,6 +140,7 @@ export interface Host {
   readonly metadata: MetadataService
   readonly heartbeats: Pick<Heartbeats, "isAlive">
   readonly diskAge: Pick<DiskAge, "of">
+  readonly absences: Pick<Absences, "secondsOf">
   readonly ports: Pick<NodePorts, "random">
   readonly log: Log
 }
@@ -139,9 +152,7 @@ export function answerJoins(host: Host): void {
   host.network.onAnonymous((bytes, reply) => {
     const [kind, hostId] = decodeControl(bytes) ?? []
     if (kind === "member?") {
-      const { epoch, nodes } = host.metadata.current()
-      const member = [...nodes.values()].find((node) => node.hostId === hostId)
-      reply(encodeControl(["member", epoch, member !== undefined && member.lost === undefined, member === undefined ? 0 : host.diskAge.of(member.node)]))
+      reply(encodeControl(memberAnswer(host, hostId)))
       return
     }
     const question = readQuestion(bytes)
@@ -154,6 +165,16 @@ export function answerJoins(host: Host): void {
       }
     })
   })
+}
+
+function memberAnswer({ metadata, heartbeats, diskAge, absences }: Host, hostId: unknown): ControlMessage {
+  const snapshot = metadata.current()
+  const nodes = [...snapshot.nodes.values()]
+  const member = nodes.find((node) => node.hostId === hostId)
+  if (member === undefined || member.lost !== undefined) return ["member", snapshot.epoch, false, 0]
+  const isLate = member.tokens.length > 0 && absences.secondsOf(member.node) > longestAbsenceSeconds(snapshot)
+  const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node))
+  return ["member", snapshot.epoch, true, diskAge.of(member.node), isLate, areOthersUp]
 }
 
 async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {
@@ -202,6 +223,7 @@ async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestio
   const { metadata, heartbeats, ports, log } = host
   if (replaced !== "" && dead === undefined) return ["refused", `Cannot replace ${replaced}: there is no such node`]
   if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0)) return ["refused", `Cannot replace ${replaced}: join_ring differs`]
+  if (dead !== undefined && dead.dataCenter !== asked.dataCenter) return ["refused", `Cannot replace ${replaced}: it is in data centre ${dead.dataCenter}`]
   // It may just have died.
   if (dead !== undefined && heartbeats.isAlive(dead.node)) return ["later", `${replaced} is up: only a dead node can be replaced`]
   const state = metadata.state()

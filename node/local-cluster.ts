@@ -5,6 +5,7 @@ import { createServer } from "node:net"
 import { DEFAULTS } from "./config.ts"
 import { ClusterFaults } from "./faults/cluster-faults.ts"
 import { LocalNode, type NodeEnd } from "./local-node.ts"
+import { type Layout, placeWords } from "./members/local-layout.ts"
 
 export interface LocalClusterOptions {
   readonly nodes: number
@@ -17,6 +18,8 @@ export interface LocalClusterOptions {
   readonly adminPort?: number
   /** Of node1, IPv4; the others follow it. Default: 127.0.0.1. */
   readonly firstAddress?: string
+  /** Default: one data centre with one rack. */
+  readonly layout?: Layout
   readonly clusterName?: string
   /** Further words for every node's command line. */
   readonly nodeArguments?: readonly string[]
@@ -86,6 +89,8 @@ export class LocalCluster {
         "--listen-port", String(place.listenPort), "--admin-address", place.address, "--admin-port", String(place.adminPort),
         "--seeds", this.#nodes.map(({ address, listenPort }) => `${address}:${listenPort}`).join(","), ...(node === this.#nodes[0] && isNew(this.#nodes) ? ["--begin"] : []),
         ...(this.#replacing.has(node) ? ["--replace", `${place.address}:${place.listenPort}`] : []),
+        ...(isNew(this.#nodes) ? ["--node-number", String(index + 1)] : []),
+        ...(options.layout === undefined ? [] : placeWords(options.layout, index)),
         "--cluster-name", options.clusterName ?? DEFAULTS.clusterName,
         ...(options.testing === false ? [] : this.#testingWords(node)), ...(options.nodeArguments ?? []),
       ],

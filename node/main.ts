@@ -93,6 +93,8 @@ function addStart(program: Command): void {
     .description("start a local cluster in the foreground, with the cities of the world loaded unless --empty")
     .argument("[options...]", "behind --: options for every node, those of `belvedere node`", nodeWord)
     .option("--nodes <count>", "how many nodes", integer(1, 100), 3)
+    .option("--data-centers <count>", "nodes take turns among datacenter1, datacenter2 …", integer(1, 100))
+    .option("--racks <count>", "the nodes of a data centre take turns among rack1, rack2 …", integer(1, 100))
     .option("--data <directory>", "where the nodes keep their data", ".belvedere")
     .option("--empty", "without the data set", false)
     .option("--json", "print one JSON object when the cluster is ready, and nothing else", false)
@@ -127,6 +129,7 @@ function addNode(program: Command): void {
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
     .option("--seeds <list>", "address:port of nodes to join, comma separated; a new cluster begins at the first when all are empty")
     .option("--begin", "begin a new cluster at once if the data directory is empty")
+    .addOption(new Option("--node-number <number>", "the number that the node asks for when it joins").argParser(integer(1, 65535)).hideHelp())
     .option("--replace <node>", "address or host id of a dead node whose place this one takes, if the data directory is empty")
     .option("--cluster-name <name>", "nodes of another name are refused", DEFAULTS.clusterName)
     .option("--release-version <version>", "the release of Cassandra that clients are told", releaseVersion, DEFAULTS.releaseVersion)
@@ -170,6 +173,7 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly seeds?: string
   readonly begin?: boolean
   readonly replace?: string
+  readonly nodeNumber?: number
   readonly clusterName: string
   readonly releaseVersion: string
   readonly dataCenter: string
@@ -223,6 +227,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     seeds: (options.seeds ?? `${broadcastAddress}:${options.listenPort}`).split(",").filter((seed) => seed !== ""),
     begin: options.begin === true,
     ...(options.replace === undefined ? {} : { replace: options.replace }),
+    ...(options.nodeNumber === undefined ? {} : { wishedNumber: options.nodeNumber }),
     dataCenter: options.dataCenter,
     rack: options.rack,
     tokensPerNode: options.tokens,

@@ -19,7 +19,7 @@ export function beginRepair({ schema, repairs }: RepairParts, parameters: URLSea
   if (keyspace === undefined || keyspace.virtual) throw new UsageError(`Keyspace [${name}] does not exist.`)
   const range = rangeOf(parameters)
   const isPrimary = range === null && parameters.has("primary-range")
-  const command = repairs.start({ keyspace, tables: chosenTables(keyspace, parameters.getAll("table")), isPrimary, range, options: new Map([...parameters].filter(([key]) => key !== "keyspace" && key !== "table")) })
+  const command = repairs.start({ keyspace, tables: chosenTables(keyspace, parameters.getAll("table")), isPrimary, isFull: parameters.has("full"), range, options: new Map([...parameters].filter(([key]) => key !== "keyspace" && key !== "table")) })
   return { command }
 }
 

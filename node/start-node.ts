@@ -5,8 +5,9 @@
 import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../coordinator/cluster/moves.ts"
 import { schemaEvents, topologyEvents } from "./events.ts"
-import { answerJoins, askToJoin, whyNotBack } from "./join.ts"
+import { type NotBack, answerJoins, askToJoin, whyNotBack } from "./join.ts"
 import { stateOf } from "./member-operations.ts"
+import { supersede, whyIrreplaceable } from "./members/self-replacement.ts"
 import { JoinRefusedError, describeSelf, isOwnAddress } from "./membership.ts"
 import { OPEN } from "./security-settings.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
@@ -16,6 +17,12 @@ const PEERS_WAIT_MS = 2000
 const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REFUSAL_WAIT_MS = 100
+
+const NOT_BACK: Readonly<Record<NotBack["why"], string>> = {
+  left: "This node has left the cluster, and does not come back with what it had. Remove its data directory to let it join anew",
+  old: "The data directory is an old copy: the others have heard of newer writes to it, which are missing",
+  away: "The node has been away for so long that it may have rows whose deletion the others have purged",
+}
 
 export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 
@@ -27,7 +34,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const returning = { hostId: parts.identity.hostId, epoch: metadata.current().epoch, age: parts.diskAge.own }
   const refusal = whyNotBack(parts.network, returning, othersOf(parts), config.listenPort)
   // Others read here as soon as they hear of this node. Whoever answers does so at once; those that are down are not waited for.
-  refuse(await Promise.race([refusal, ports.clock.sleep(REFUSAL_WAIT_MS).then(() => null)]))
+  await refuse(parts, await Promise.race([refusal, ports.clock.sleep(REFUSAL_WAIT_MS).then(() => null)]))
   router.start()
   metadata.start()
   answerJoins(parts)
@@ -44,7 +51,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const announcing = announceAddresses(parts)
   announcing.catch((error: unknown) => log.error(`The cluster does not know this node's new addresses: ${String(error)}`))
   await Promise.all([Promise.race([announcing, ports.clock.sleep(PEERS_WAIT_MS)]), untilPeersSeen(parts)])
-  refuse(await refused)
+  await refuse(parts, await refused)
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts)
   if (parts.logins !== null) await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
@@ -87,13 +94,18 @@ export function isLoopback(address: string): boolean {
   return address.startsWith("127.") || address === "::1" || address === "localhost"
 }
 
-/** Throws JoinRefusedError. */
-function refuse(why: "left" | "old" | null): void {
-  if (why === "left") throw new JoinRefusedError("This node has left the cluster, and does not come back with what it had. Remove its data directory to let it join anew")
-  if (why === "old") {
-    throw new JoinRefusedError("The data directory is an old copy: the others have heard of newer writes to it, which are missing. "
-      + "Remove it, and start the node with --replace and its own address: it gets its data from the others")
-  }
+/** Rejects with JoinRefusedError or SupersededError. */
+async function refuse(parts: NodeParts, verdict: NotBack | null): Promise<void> {
+  if (verdict === null) return
+  const { ports, config, identity: { hostId }, metadata, self, log } = parts
+  const reason = NOT_BACK[verdict.why]
+  if (verdict.why === "left") throw new JoinRefusedError(reason)
+  const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self) ?? (verdict.areOthersUp ? null : "other nodes are down")
+  if (obstacle === null) return supersede(ports.disk, config.dataDirectory, { hostId, seeds: [...othersOf(parts)] }, reason)
+  // It has all that it ever acknowledged, and may be needed: rows that come back are the lesser harm.
+  if (verdict.why === "away") return log.warn(`${reason}. It keeps its data all the same, since ${obstacle}`)
+  throw new JoinRefusedError(`${reason}. The node does not replace itself, since ${obstacle}. `
+    + "Remove the directory and start it with --replace and its own address; or stop all nodes and start them together, to go on with this copy")
 }
 
 /** Whoever joins a cluster that holds data serves clients once it has its part of them. */
@@ -101,7 +113,7 @@ async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts):
   const isJoining = (): boolean => metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
   if (isJoining()) log.info("JOINING: waiting for the data that this node is to own")
   while (isJoining()) await clock.sleep(20)
-  if (!metadata.current().nodes.has(self)) refuse("left")
+  if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(NOT_BACK.left)
 }
 
 function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot): void {
@@ -162,12 +174,13 @@ async function untilPeersSeen({ ports: { clock }, metadata, heartbeats, self }: 
   while (!isComplete() && clock.monotonicMs() < deadlineMs) await clock.sleep(10)
 }
 
-function peerChanged({ log, metadata, protocol, hints, views, scrubber }: NodeParts, node: number, change: "UP" | "DOWN"): void {
+function peerChanged({ log, metadata, protocol, hints, views, scrubber, purgeGuard }: NodeParts, node: number, change: "UP" | "DOWN"): void {
   const peer = metadata.current().nodes.get(node)
   if (peer === undefined) return
   log.info(`${peer.listenAddress}:${peer.listenPort} is now ${change}`)
   if (peer.tokens.length > 0) protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
   if (change === "UP") {
+    purgeGuard?.nodeUp(node)
     hints.nodeUp(node)
     views.nodeUp(node)
     scrubber.nodeUp()

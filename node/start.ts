@@ -9,9 +9,10 @@ import { Journal } from "./journal.ts"
 import { LocalCluster, isNew } from "./local-cluster.ts"
 import { serveControl } from "./local-control.ts"
 import { type LocalNode, type NodeEnd, endText } from "./local-node.ts"
+import { type Layout, settleLayout } from "./members/local-layout.ts"
 import { onStopSignal } from "./stop-signals.ts"
 
-export interface StartOptions {
+export interface StartOptions extends Partial<Layout> {
   readonly nodes: number
   readonly data: string
   readonly empty: boolean
@@ -50,10 +51,19 @@ export async function start(options: StartOptions): Promise<number> {
   const directory = resolve(options.data)
   const lock = lockDirectory(directory, complain)
   if (lock === null) return 1
+  let layout: Layout
+  try {
+    layout = settleLayout(directory, options, isNew([{ dataDirectory: `${directory}/node1` }, { dataDirectory: `${directory}/node2` }]))
+  } catch (error) {
+    complain((error as Error).message)
+    lock.release()
+    return 1
+  }
   const logs = new Journal(LOG_LINES)
   const events = new Journal(EVENTS)
   const cluster = await LocalCluster.create({
     ...options,
+    layout,
     directory,
     // What keeps a node from starting is among its last lines. Of one that runs, nobody else would see what went wrong.
     output: (node, line) => {

@@ -68,7 +68,11 @@ export async function writeStateFile(disk: Disk, directory: string, name: string
     file.close()
   }
   disk.rename(temporary, `${directory}/${name}`)
-  await synced((done) => disk.syncDirectory(directory, done))
+  await syncDirectory(disk, directory)
+}
+
+export function syncDirectory(disk: Disk, directory: string): Promise<void> {
+  return synced((done) => disk.syncDirectory(directory, done))
 }
 
 /** One such file, for whoever knows no disk. */
@@ -81,10 +85,10 @@ export async function makeDurableDirectory(disk: Disk, path: string): Promise<vo
   disk.makeDirectory(path)
   for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
     const parent = path.slice(0, end)
-    await synced((done) => disk.syncDirectory(parent, done))
+    await syncDirectory(disk, parent)
   }
   const top = path.startsWith("/") ? "/" : "."
-  await synced((done) => disk.syncDirectory(top, done))
+  await syncDirectory(disk, top)
 }
 
 function synced(start: (done: DiskDone) => void): Promise<void> {

@@ -6,6 +6,7 @@
 // 4. Coordinator, views and protocol are built on it.
 //
 // Nothing runs yet when `wireNode` has resolved: start-node.ts starts it.
+import { PurgeGuard } from "../coordinator/repair/purge-guard.ts"
 import { BacklogPace, type Pace } from "../coordinator/requests/backlog-pace.ts"
 import { OPERATION } from "../coordinator/requests/request-latencies.ts"
 import { DirtyWork } from "../coordinator/views/dirty-work.ts"
@@ -50,6 +51,8 @@ import { DiskAge } from "./disk-age.ts"
 import { Heartbeats } from "./heartbeats.ts"
 import { type Identity, openIdentity } from "./identity.ts"
 import type { Log } from "./log.ts"
+import { Absences } from "./members/absences.ts"
+import { putSupersededAside } from "./members/self-replacement.ts"
 import { Logins } from "./security/logins.ts"
 import { rateLimited } from "./security/rate-limit.ts"
 import { type Membership, readMembership, writeMembership } from "./membership.ts"
@@ -95,6 +98,7 @@ interface ClusterParts {
   readonly waiting: WaitingRequests
   readonly heartbeats: Heartbeats
   readonly diskAge: DiskAge
+  readonly absences: Absences
 }
 
 interface StorageParts {
@@ -107,6 +111,8 @@ interface StorageParts {
   readonly changes: ChangeLog
   readonly pace: Pace
   readonly repairRecords: RepairRecords
+  /** Null without repairs that come by themselves: nothing would end its hold. */
+  readonly purgeGuard: PurgeGuard | null
 }
 
 /** What looks after views in the background. */
@@ -151,11 +157,12 @@ export interface NodeEvents {
 }
 
 /** Throws when the data directory, an address or the cluster does not fit. */
-export async function wireNode(ports: NodePorts, config: NodeConfig, log: Log, events: NodeEvents): Promise<NodeParts> {
+export async function wireNode(ports: NodePorts, given: NodeConfig, log: Log, events: NodeEvents): Promise<NodeParts> {
   const { clock, disk, random } = ports
   const startedMicros = clock.nowMicros()
-  await makeDurableDirectory(disk, config.dataDirectory)
-  const lock = disk.lock(`${config.dataDirectory}/node.lock`)
+  await makeDurableDirectory(disk, given.dataDirectory)
+  const lock = disk.lock(`${given.dataDirectory}/node.lock`)
+  const config = await putSupersededAside(disk, given)
   const identity = await openIdentity(disk, config.dataDirectory, config.clusterName, random)
   const saved = readMembership(disk, config.dataDirectory)
   const network = await ports.openNetwork(identity, { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" })
@@ -180,7 +187,8 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const requests = wireRequests(base, cluster, storage)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
-    const { schema } = cluster.metadata.current()
+    const { schema, nodes } = cluster.metadata.current()
+    cluster.absences.tick(seconds, [...nodes.keys()].filter((node) => !cluster.heartbeats.isAlive(node)))
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null
     cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
     executor.tick(seconds, isKnown)
@@ -222,7 +230,7 @@ function wireCluster(base: Base, { self, state, unfinished }: Membership, failur
     aged: (node, age) => diskAge.heard(node, age),
     pulse: () => metadata.pulse,
   })
-  return { self, router, metadata, voided, waiting, heartbeats, diskAge }
+  return { self, router, metadata, voided, waiting, heartbeats, diskAge, absences: new Absences(stateFile(disk, config.dataDirectory, "absences")) }
 }
 
 async function wireStorage(base: Base, { self, router, metadata, voided, waiting, heartbeats }: ClusterParts, failures: FailurePolicy, pace: Pace): Promise<StorageParts> {
@@ -235,6 +243,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
     ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
   })
   const repairRecords = new RepairRecords({ self, router, metadata, clock, ...repairsFile(disk, config.dataDirectory, log) })
+  const purgeGuard = config.autoRepair === false ? null : new PurgeGuard({ metadata, liveness: heartbeats, clock, records: repairRecords })
   const store: NodeStore = await ports.openStore({
     disk, clock, jobs, directory: `${config.dataDirectory}/data`, hostId: identity.hostId, clusterName: config.clusterName,
     options: { tables: storedTables(metadata.current()), nextTableId: metadata.state().schema.nextTableId, memtableSpaceBytes: config.memtableSpaceBytes, ...storeOptionsOf(config.storage) },
@@ -243,6 +252,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
       owed: (table) => views.owed(table), repairedBefore: (table) => repairRecords.knownBefore(table),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) => log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
+      purgeableBefore: (table) => purgeGuard?.purgeableBefore(table) ?? Infinity,
       compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
       failed: failures.backgroundFailed, logFailed: failures.logFailed, diskFailed: failures.diskFailed,
     },
@@ -256,7 +266,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
   })
   const changes = new ChangeLog({ disk, clock, metadata, log, dataDirectory: config.dataDirectory, settings: config.storage })
-  return { failures, store, changes, local, views, hints, pace, repairRecords }
+  return { failures, store, changes, local, views, hints, pace, repairRecords, purgeGuard }
 }
 
 function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {

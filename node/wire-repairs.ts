@@ -7,7 +7,6 @@ import { RepairHistory } from "../coordinator/repair/repair-history.ts"
 import type { RepairRecords } from "../coordinator/repair/repair-records.ts"
 import { RepairSchedule } from "../coordinator/repair/repair-schedule.ts"
 import { Repairs } from "../coordinator/repair/repairs.ts"
-import { OPERATION } from "../coordinator/requests/request-latencies.ts"
 import type { TimedStore } from "../coordinator/requests/timed-store.ts"
 import type { NodeConfig } from "./config.ts"
 
@@ -18,7 +17,7 @@ export interface RepairingParts {
   readonly repairSchedule: RepairSchedule | null
 }
 
-export interface WireRepairsOptions extends Omit<DigestExchangeOptions, "writesOf"> {
+export interface WireRepairsOptions extends Omit<DigestExchangeOptions, "writesOf" | "writesSettled"> {
   readonly store: TimedStore
   readonly records: RepairRecords
   readonly coordinator: NodeCoordinator
@@ -29,9 +28,9 @@ export interface WireRepairsOptions extends Omit<DigestExchangeOptions, "writesO
 
 export function wireRepairs(options: WireRepairsOptions): RepairingParts {
   const { store, coordinator, config } = options
-  const digests = new DigestExchange({ ...options, writesOf: (table) => store.of(table)?.latencies[OPERATION.write].count ?? 0 })
+  const digests = new DigestExchange({ ...options, writesOf: (table, range) => store.writesIn(table, range), writesSettled: () => store.writesSettled() })
   const repairs = new Repairs({ ...options, digests, reconcile: (command, replicas, sink) => coordinator.reconcile(command, replicas, sink) })
   const repairCommands = new RepairCommands({ ...options, repairs, history: new RepairHistory(options) })
-  const repairSchedule = config.autoRepair === false ? null : new RepairSchedule({ ...options, repairs, digests, everySeconds: config.repairEverySeconds })
+  const repairSchedule = config.autoRepair === false ? null : new RepairSchedule({ ...options, repairs, everySeconds: config.repairEverySeconds })
   return { repairs, repairCommands, repairSchedule }
 }

@@ -105,7 +105,10 @@ describe("handshake", () => {
   it("names what differs", () => {
     const own = { ...HANDSHAKE, self: 1 }
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterName: "other" }), own)).toBe('cluster name "other", ours is "test"')
-    expect(readHandshake(encodeHandshake(HANDSHAKE, 1), own)).toBe("transport version 1, ours is 3")
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 1), own)).toBe("transport version 1, ours is 4")
+    // The next release, which still works with this one, and the one after it.
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 5, 4), own)).toEqual(HANDSHAKE)
+    expect(readHandshake(encodeHandshake(HANDSHAKE, 6, 5), own)).toBe("transport version 6, ours is 4")
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "another" }), own)).toBe(`cluster id another, ours is ${own.clusterId}`)
     // A node that has not joined knows no id.
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "" }), own)).toMatchObject({ self: 3 })

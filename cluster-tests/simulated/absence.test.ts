@@ -1,16 +1,17 @@
 // What a node that is away costs the others, and how it catches up.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DirtyRanges } from "../../coordinator/views/dirty-ranges.ts"
+import { writeStateFile } from "../../node/state-file.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
-import { JOBS, createTables, rowsOf, run } from "./members.ts"
+import { JOBS, createTables, firstRows, operate, rowsOf, run, startMembers } from "./members.ts"
 
 const SEGMENT_BYTES = 16 << 10
 
 async function start(settings: Partial<StorageSettings>): Promise<SimulatedCluster> {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: SEGMENT_BYTES, commitlogTotalSpaceBytes: 2 * SEGMENT_BYTES, ...settings }
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, configure: () => ({ storage }) })
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, configure: () => ({ storage, tokensPerNode: 2 }) })
   await createTables(cluster, 2)
   return cluster
 }
@@ -48,7 +49,7 @@ test("hints keep to the rate while clients are served, and not when there are no
   cluster.kill(3)
   await cluster.sleep(1000)
   await cluster.wait(parts.pace.take(0))
-  for (let k = 0; k < 900; k++) await run(cluster, 1, `INSERT INTO ks.plain (k) VALUES (${k})`, CONSISTENCY.one)
+  for (let k = 0; k < 600; k++) await run(cluster, 1, `INSERT INTO ks.plain (k) VALUES (${k})`, CONSISTENCY.one)
   void cluster.startNode(3)
   for (let left = 400; left > 0; left--) {
     await run(cluster, 1, "SELECT k FROM ks.plain WHERE k = 1", CONSISTENCY.one)
@@ -73,4 +74,87 @@ test("what is marked during a scrub stays dirty, and a mark that the disk refuse
   expect(new DirtyRanges(file).of(7)).toMatchObject({ dirty: 0b111n, untold: 0b110n })
   await claim.scrubbed()
   expect(new DirtyRanges(file).of(7)).toMatchObject({ dirty: 0b110n, untold: 0b110n })
+})
+
+function startSmall(factor: number): Promise<SimulatedCluster> {
+  return startMembers({ seed: 2, nodes: 3, factor, rows: 6, configure: () => ({ tokensPerNode: 2 }) })
+}
+
+async function repair(cluster: SimulatedCluster, parameters: Record<string, string> = {}): Promise<void> {
+  const { command } = await operate(cluster, 1, "repair", { keyspace: "ks", ...parameters })
+  await cluster.simulation.run(() => cluster.node(1).parts.repairCommands.progress(Number(command))?.state === "completed", { maxMs: 10_000 })
+}
+
+test("deletions outlast gc_grace_seconds while a replica is away, and go once it is repaired", async () => {
+  const cluster = await startSmall(3)
+  const purge = async (): Promise<void> => {
+    for (const node of [1, 2]) for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+  }
+  await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 2")
+  cluster.kill(3)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k IN (0, 1, 2, 3, 4, 5)")
+  await cluster.sleep(6000)
+  await purge()
+  await cluster.restart(3)
+  await cluster.sleep(2000)
+  await purge()
+  await repair(cluster)
+  expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual([])
+  await purge()
+  expect(await cluster.contents(1, cluster.table("ks", "t"))).toHaveLength(0)
+})
+
+test("an incremental repair reads only ranges that were written since the last one", async () => {
+  const cluster = await startSmall(2)
+  const compared = vi.spyOn(cluster.node(1).parts.repairs, "run")
+  const count = async (parameters: Record<string, string> = {}): Promise<number> => {
+    compared.mockClear()
+    await repair(cluster, parameters)
+    return compared.mock.calls.length
+  }
+  const all = await count()
+  expect([all > 1, await count(), await count({ full: "true" })]).toEqual([true, 0, all])
+  const counts: number[] = []
+  for (let k = 0; k < 4; k++) counts.push(await run(cluster, 1, `DELETE FROM ks.t WHERE k = ${k}`).then(() => count()))
+  expect(Math.max(...counts)).toBe(1)
+})
+
+test.each(["is an old copy", "has been away"])("a node takes its own place when it %s, and has all rows before it serves", async (why) => {
+  const cluster = await startSmall(3)
+  const { hostId } = cluster.node(3).parts.identity
+  const disk = cluster.simulation.disk(3)
+  await cluster.wait(cluster.node(3).store.truncate(cluster.table("ks", "t").id))
+  cluster.kill(3)
+  if (why === "is an old copy") await cluster.wait(writeStateFile(disk, "node3", "age", 0))
+  else {
+    for (const { parts } of cluster.running) parts.absences.tick(864_000, [3])
+    await cluster.sleep(1000)
+    cluster.kill(2)
+    await cluster.restart(2)
+  }
+  await expect(cluster.restart(3)).rejects.toThrow(why)
+  cluster.simulation.powerLoss(3)
+  await cluster.restart(3)
+  for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 3, table, CONSISTENCY.one)).toEqual(firstRows(6))
+  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
+  expect(disk.list(`node3/superseded-${hostId}`)).toContain("data")
+})
+
+test("an old copy that is the only replica of something does not serve, however often it is started", async () => {
+  const cluster = await startSmall(1)
+  cluster.kill(3)
+  await cluster.wait(writeStateFile(cluster.simulation.disk(3), "node3", "age", 0))
+  for (let times = 2; times > 0; times--) {
+    await expect(cluster.restart(3)).rejects.toThrow("it is the only replica of a part of keyspace ks")
+    cluster.simulation.kill(3)
+  }
+})
+
+test("a replica that answers later than its spare is not asked first for long", async () => {
+  const cluster = await startSmall(3)
+  const { store, process: { clock } } = cluster.node(2)
+  const slow = vi.spyOn(store, "read").mockImplementation(() => clock.sleep(1000))
+  for (let count = 0; count < 30; count++) await run(cluster, 1, `SELECT v FROM ks.t WHERE k = ${count}`)
+  expect(slow.mock.calls.length).toBeLessThan(5)
 })

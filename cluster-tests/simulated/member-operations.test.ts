@@ -1,7 +1,6 @@
 // What an operator asks of a cluster's members besides joining and leaving (moves.test.ts).
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { readStateFile, writeStateFile } from "../../node/state-file.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "./members.ts"
 
@@ -90,25 +89,4 @@ test("a drained node serves no clients, has nothing in memory, and is drained on
   expect(cluster.node(3).store.stats(cluster.table("ks", "t").id)).toMatchObject({ memtableRows: 0 })
   await cluster.sleep(5000)
   expect(cluster.node(1).liveness.isAlive(3)).toBe(false)
-})
-
-test("a node whose disk is an old copy does not serve, however often it is started", async () => {
-  const cluster = await start(4, 3)
-  const disk = cluster.simulation.disk(3)
-  const age = (): number => Number(readStateFile(disk, "node3/age"))
-  const copied = age()
-  expect(copied).toBeGreaterThan(0)
-  await cluster.wait(cluster.client(1).query("INSERT INTO ks.t (k, v) VALUES (1, 2)"))
-  await cluster.sleep(30_000)
-  expect(age()).toBeGreaterThan(copied)
-  // It comes back as it is.
-  cluster.kill(3)
-  await cluster.restart(3)
-  await cluster.sleep(1000)
-  cluster.kill(3)
-  await cluster.wait(writeStateFile(disk, "node3", "age", copied))
-  for (let start = 1; start <= 2; start++) {
-    await expect(cluster.restart(3)).rejects.toThrow("The data directory is an old copy")
-    cluster.simulation.kill(3)
-  }
 })

@@ -213,7 +213,9 @@ async function expectViewRight({ cluster }: Town): Promise<void> {
 }
 
 forSeeds("replicas are repaired", "cluster-tests/simulated/repair.test.ts", 3, async (_seed, environment) => {
-  const cluster = await environment.start({ simulation: { bodies: { flush, compact } }, warned: () => undefined })
+  // With scheduled repairs no replica would purge before it is repaired.
+  const configure = () => ({ autoRepair: false })
+  const cluster = await environment.start({ simulation: { bodies: { flush, compact } }, warned: () => undefined, configure })
   const town = new Town(cluster, environment)
   await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
   for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))

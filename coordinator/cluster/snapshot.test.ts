@@ -118,3 +118,7 @@ test("the state is JSON", () => {
   const state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a")]) })
   expect(JSON.parse(JSON.stringify(state))).toEqual(state)
 })
+
+test("a change of a newer release is refused by name", () => {
+  expect(() => applyChange(emptyState("c"), { kind: "split" } as never)).toThrow('"split" is of a newer release')
+})

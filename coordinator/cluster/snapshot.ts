@@ -128,6 +128,9 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
       const others = state.viewBuilds.filter(({ view, node }) => view !== change.view || node !== change.node)
       return { ...state, epoch, viewBuilds: [...others, { view: change.view, node: change.node, status: change.status }] }
     }
+    default:
+      // To pass over it would leave this node with another state than the others.
+      throw new Error(`the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`)
   }
 }
 

@@ -1,6 +1,6 @@
 // Reads the entries of an index: of this node alone, or of several replicas, whose answers are united.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
-import { UnavailableError } from "../../cql/errors.ts"
+import { ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
 import { type EntryPosition, decodeEntry, encodeEntry, shardKey, shardOf, shardRange, shardToken } from "../../data/index-table.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { type ClusteringSlice, type IndexSearch, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -79,6 +79,10 @@ export class EntrySearch {
   async *search(query: EntryQuery): AsyncGenerator<readonly EntryPosition[], void> {
     let after = query.after
     do {
+      // Whoever owned the range when the read began may have removed it by now.
+      if (this.#parts.view.snapshot().placement(query.search.index.table.keyspace, 0, 0).since !== query.placement.since) {
+        throw new EntriesMovedError(new ReadTimeoutError(query.consistency, 1, 1, false))
+      }
       const command: ReadCommand = {
         table: query.search.index.table, nowSeconds: query.nowSeconds, target: query.target, slices: query.slices,
         reversed: false, limit: query.batch, perPartitionLimit: NO_LIMIT, after,

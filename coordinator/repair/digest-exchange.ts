@@ -1,7 +1,7 @@
 // Asks replicas for the digests of a range, and answers when others ask. Big-endian, behind the envelope of requests/messages.ts.
 //
 // VERB.repairDigest:        u32 needed (metadata epoch), u32 table, i64 start token, i64 end token, u16 leaves, u32 now (seconds), u32 cut (seconds)
-// VERB.repairDigestAnswer:  to the same request id: u8 status (STATUS), u32 process, u32 writes of the table that it had when it began, then of each leaf that has something u16 leaf, 16 bytes digest, u32 rows,
+// VERB.repairDigestAnswer:  to the same request id: u8 status (STATUS), u32 process, u32 writes to the range that it had when it began, then of each leaf that has something u16 leaf, 16 bytes digest, u32 rows,
 //                           u32 bytes (at most: that many)
 //
 // Who asks for no leaves wants to know of the writes alone.
@@ -61,8 +61,9 @@ export interface DigestExchangeOptions {
   readonly clock: Clock
   readonly random: Random
   readonly reportBug: ReportBug
-  /** How many writes of the table there were since the start of the process. */
-  writesOf(table: TableId): number
+  /** See TimedStore.writesIn, TimedStore.writesSettled. */
+  writesOf(table: TableId, range: TokenRange): number
+  writesSettled(): Promise<void>
 }
 
 interface Times {
@@ -155,8 +156,10 @@ export class DigestExchange {
   /** Of what this node has. */
   async #digest({ table, range, leaves, isSlow }: DigestQuestion, { now, cut }: Times, patienceMs: number): Promise<DigestAnswer> {
     const { store, clock, reportBug, writesOf } = this.#options
-    const writes = `${this.#process}:${writesOf(table.id)}`
+    const writes = `${this.#process}:${writesOf(table.id, range)}`
     if (leaves === 0) return { kind: "digests", digests: [], writes }
+    // What was counted must be seen.
+    await this.#options.writesSettled()
     const deadlineMs = clock.monotonicMs() + patienceMs
     let sinceMs = clock.monotonicMs()
     const pause = async (): Promise<boolean> => {

@@ -26,6 +26,8 @@ export interface RepairRequest {
   /** Tables alone: who gets a row of theirs tells their views. */
   readonly tables: readonly TableSchema[]
   readonly isPrimary: boolean
+  /** Also ranges that nobody has written since their last repair. */
+  readonly isFull: boolean
   readonly range: TokenRange | null
   /** As the operator gave them: for the history. */
   readonly options: ReadonlyMap<string, string>
@@ -84,7 +86,7 @@ export class RepairCommands {
   }
 
   /** Goes on with other sessions when one fails, as long as that makes sense for them. Resolves with what the first failure says. */
-  async #run(command: Command, { keyspace, tables, isPrimary, range, options }: RepairRequest, sessions: readonly RepairSession[]): Promise<string | null> {
+  async #run(command: Command, { keyspace, tables, isPrimary, isFull, range, options }: RepairRequest, sessions: readonly RepairSession[]): Promise<string | null> {
     const { repairs, history } = this.#options
     const names = tables.map(({ name }) => name)
     const impossible = sessions.length === 0 ? `Nothing to repair for ${rangeText(range ?? FULL_RANGE)} in ${keyspace.name} - aborting` : repairs.downReplica(sessions)
@@ -103,7 +105,7 @@ export class RepairCommands {
       const name = `Repair session ${noted.id} for range [${rangeText(session.range)}] of ${session.table.name}`
       const progress = `(progress: ${Math.floor((100 * (index + 1)) / sessions.length)}%)`
       try {
-        mutations += await repairs.run(session, false)
+        mutations += await repairs.repair(session, { isFull, isSlow: false })
         history.sessionEnded(noted, null)
         this.#tell(command, `${name} finished ${progress}`)
       } catch (error) {

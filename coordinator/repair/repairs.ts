@@ -1,5 +1,8 @@
 // Repairs tables of a keyspace: all ranges that this node has, or those of which it is the first replica, one after the other.
 //
+// An incremental repair first asks the replicas how many writes each has had in the range. If that is what they said before its last
+// repair by this node, nothing is read. The counts are in memory: after a restart of any of them the range is compared in full.
+//
 // What it does not do: repair views. Whoever gets a row of their table tells them (coordinator/views/), and two replicas of a view may differ in
 // what nobody sees.
 import type { LocalStore } from "../../data/local-store.ts"
@@ -10,6 +13,7 @@ import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
+import { rangeText } from "./repair-history.ts"
 import type { RepairRecords } from "./repair-records.ts"
 import { type RangeRepairOptions, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
 import { splitRange } from "./token-tree.ts"
@@ -17,6 +21,8 @@ import { splitRange } from "./token-tree.ts"
 /** A table's part of a range is compared in one go up to this size. */
 const BYTES_PER_SESSION = 64 << 20
 const MOST_SESSIONS = 4096
+/** Sessions get other bounds as their table grows, and what was remembered of the old ones is of no use. */
+const MOST_REMEMBERED = 100_000
 
 export interface RepairsOptions extends RangeRepairOptions {
   readonly store: LocalStore
@@ -33,6 +39,8 @@ export interface RepairScope {
 
 export class Repairs {
   readonly #options: RepairsOptions
+  /** By table and range: what its replicas had been written before the last repair. */
+  readonly #writes = new Map<string, string>()
   #isStopped = false
 
   constructor(options: RepairsOptions) {
@@ -76,6 +84,25 @@ export class Repairs {
   }
 
   /** Resolves with the number of mutations that replicas got. Rejects with RepairError. */
+  async repair(session: RepairSession, { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean }): Promise<number> {
+    const { clock, digests, records } = this.#options
+    const { table, range, replicas } = session
+    const name = `${table.id} ${rangeText(range)}`
+    const at = Math.floor(clock.nowMicros() / 1e6)
+    // Before the rows are read: a write that the repair does not see makes the count differ the next time.
+    const answers = await digests.askAll(replicas, { table, range, leaves: 0, isSlow })
+    const counts = answers.map((answer) => (answer.kind === "digests" ? answer.writes : null))
+    if (!isFull && this.#writes.get(name) === counts.join()) {
+      records.repaired(session, at)
+      return 0
+    }
+    const mutations = await this.run(session, isSlow)
+    if (this.#writes.size >= MOST_REMEMBERED) this.#writes.clear()
+    if (!counts.includes(null)) this.#writes.set(name, counts.join())
+    return mutations
+  }
+
+  /** As `repair`, and compares whatever the counts say. */
   async run(session: RepairSession, isSlow: boolean): Promise<number> {
     const at = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const mutations = await repairRange(this.#options, { ...session, isSlow, goesOn: () => !this.#isStopped })

@@ -8,6 +8,7 @@ import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import type {
   ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, NearestRows, RowCursor, RowSink, ScrubStore, SegmentHold, TableStats,
 } from "../../data/local-store.ts"
+import { mutationTokenHigh } from "../../data/mutation.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -17,6 +18,7 @@ import { firstTable, tablesOf } from "../../data/mutation-updates.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { BUCKET_COUNT, bucketIndex } from "../cluster/ring-buckets.ts"
 import { LatencyHistogram } from "./latency-histogram.ts"
 import { PendingWork } from "./pending-work.ts"
 import { OPERATION, type OperationHistograms } from "./request-latencies.ts"
@@ -37,6 +39,14 @@ export class TableFigures {
   readonly tombstones = new LatencyHistogram()
   /** Files that a read had to look into. */
   readonly sstables = new LatencyHistogram()
+  /** Writes by bucket of the ring; null until a repair has asked for them. */
+  arrivals: Uint32Array | null = null
+
+  /** Counts a mutation that comes, and gives the histogram of writes. */
+  written(mutation: Buffer): LatencyHistogram {
+    if (this.arrivals !== null) (this.arrivals[bucketIndex(mutationTokenHigh(mutation))] as number)++
+    return this.latencies[OPERATION.write]
+  }
 }
 
 export class TimedStore implements LocalStore {
@@ -90,7 +100,7 @@ export class TimedStore implements LocalStore {
 
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, patienceMs: number): Maybe<LogPosition> {
     if (this.sample !== null) for (const table of tablesOf(bytes)) this.sample(table, mutationKey(bytes), true)
-    const histogram = this.#of(firstTable(bytes)).latencies[OPERATION.write]
+    const histogram = this.#of(firstTable(bytes)).written(bytes)
     if (bytes[UPDATES_AT + 1] !== 1 || bytes[UPDATES_AT] !== 0) this.#countOthers(bytes)
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
       const applied = this.#store.apply(bytes, source, derive, patienceMs)
@@ -103,6 +113,12 @@ export class TimedStore implements LocalStore {
     if (isPromise(applied)) this.#waitingWrites.add(applied)
     this.#timed(histogram, begunMs, applied)
     return applied
+  }
+
+  /** A number that changes with every write to the range from now on, and with some beside it. REQUIRES: it does not wrap around. */
+  writesIn(id: TableId, { start, end }: TokenRange): number {
+    const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))
+    return arrivals.subarray(bucketIndex(start.high), bucketIndex(end.high) + 1).reduce((sum, count) => sum + count, 0)
   }
 
   /** Resolves when all writes that have begun are applied or refused. */
@@ -163,7 +179,7 @@ export class TimedStore implements LocalStore {
   /** A mutation of several tables is timed as one of the first of them. */
   #countOthers(mutation: Buffer): void {
     const tables = tablesOf(mutation)
-    for (let index = 1; index < tables.length; index++) this.#of(tables[index] as TableId).latencies[OPERATION.write].skip()
+    for (let index = 1; index < tables.length; index++) this.#of(tables[index] as TableId).written(mutation).skip()
   }
 
   #of(id: TableId): TableFigures {

@@ -36,3 +36,15 @@ test("what has waited longer than its sender is late, and counted; without patie
   expect([short?.end(), long?.end(), endless?.end()]).toEqual([false, true, true])
   expect(all.droppedOf(2)).toEqual({ expired: 1, expiredBytes: 100, refused: 0 })
 })
+
+test("a node that has taken all the room does not shut another out", () => {
+  const all = new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() }), 128_000)
+  const other = { ...request(VERB.read, 976), from: 3 }
+  all.begin(request(VERB.write, 128_000))
+  expect(() => all.admit(request(VERB.write, 1))).toThrow()
+  all.admit(other)
+  const waiting = all.begin(other)
+  expect(() => all.admit(other)).toThrow()
+  waiting.end()
+  all.admit(other)
+})

@@ -6,6 +6,7 @@
 //
 // INVARIANT: what waits here takes at most MAX_BYTES, and one message more. Half of that is for writes alone, so that a disk that
 // reads slowly does not keep this node from taking them.
+// Beyond that each node has a reserve of its own, so that one that floods this node does not shut the others out.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -15,6 +16,9 @@ import { type Message, VERB } from "./messages.ts"
 const MAX_BYTES = 32 * 1024 * 1024
 /** What a request takes beside its message: with it the bound on bytes is one on their number, too. */
 const REQUEST_BYTES = 1024
+
+/** Of the bound, for each node. */
+const RESERVE = 1 / 64
 
 const OVERLOADED = new Refusal(FAILURE.overloaded)
 
@@ -31,6 +35,7 @@ export class WaitingRequests {
   readonly #maxBytes: number
   readonly #byVerb = new Map<number, DroppedMessages>()
   readonly #byNode = new Map<NodeId, DroppedMessages>()
+  readonly #bytesByNode = new Map<NodeId, number>()
   #bytes = 0
   #count = 0
 
@@ -55,6 +60,7 @@ export class WaitingRequests {
   begin(message: Message): WaitingRequest {
     const waiting = new WaitingRequest(this, message, message.patienceMs === 0 ? Infinity : this.#clock.monotonicMs() + message.patienceMs)
     this.#bytes += waiting.bytes
+    this.#bytesByNode.set(waiting.from, (this.#bytesByNode.get(waiting.from) ?? 0) + waiting.bytes)
     this.#count++
     return waiting
   }
@@ -73,6 +79,7 @@ export class WaitingRequests {
 
   ended({ from, verb, bytes }: WaitingRequest, isLate: boolean): void {
     this.#bytes -= bytes
+    this.#bytesByNode.set(from, (this.#bytesByNode.get(from) ?? 0) - bytes)
     this.#count--
     assert(this.#bytes >= 0 && this.#count >= 0, "a request ends its wait once")
     if (!isLate) return
@@ -82,8 +89,9 @@ export class WaitingRequests {
     }
   }
 
-  #admitHalfFull({ from, verb }: Message): void {
+  #admitHalfFull({ from, verb, bytes }: Message): void {
     if (verb !== VERB.read && this.#bytes < this.#maxBytes) return
+    if ((this.#bytesByNode.get(from) ?? 0) + bytes.length + REQUEST_BYTES <= RESERVE * this.#maxBytes) return
     for (const dropped of this.#dropped(from, verb)) dropped.refused++
     throw OVERLOADED
   }

@@ -286,6 +286,17 @@ test("when the requests of all connections take too much, new ones are refused a
   expect(handler.calls).toHaveLength(3)
 })
 
+test("a client that asks for little is served while another one's flood is refused", () => {
+  const { start, handler, endTurn } = setup({ maxTotalBytes: 1_000_000 })
+  handler.answer = () => {}
+  const [greedy, modest] = [start(), start()]
+  for (let count = 0; count < 2000; count++) greedy.send(queryFrame("q"))
+  const taken = handler.calls.length
+  modest.send(queryFrame("q"))
+  endTurn()
+  expect([taken < 2000, handler.calls.length]).toEqual([true, taken + 1])
+})
+
 describe("events and shutdown", () => {
   test("events go to those who registered for their type, at the end of the turn", () => {
     const { start, server, endTurn } = setup()

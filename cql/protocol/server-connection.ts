@@ -234,6 +234,12 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     this.#sendError(version, stream, new InvalidRequestError(message))
   }
 
+  /** An eighth beyond the bound is for connections that ask for little: one client's flood must not get all others refused. */
+  #mayUseReserve(): boolean {
+    const { totalBytes, maxTotalBytes } = this.#context
+    return totalBytes <= maxTotalBytes * 1.125 && this.#inFlightBytes + this.#inFlight * REQUEST_BYTES <= maxTotalBytes / 256
+  }
+
   #request(bytes: Buffer, at: number, end: number, stream: number, opcode: Opcode): void {
     const flags = bytes[at + 1] as number
     this.session.requestCount++
@@ -243,7 +249,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     this.#inFlightBytes += end - at
     this.#context.totalBytes += end - at + REQUEST_BYTES
     try {
-      if (this.#context.totalBytes > this.#context.maxTotalBytes && opcode !== OPCODE.options) {
+      if (this.#context.totalBytes > this.#context.maxTotalBytes && opcode !== OPCODE.options && !this.#mayUseReserve()) {
         throw new OverloadedError("Server is in overloaded state. Cannot accept more requests at this point")
       }
       const { body } = this.#context.decoder

@@ -20,7 +20,7 @@ export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
   tool
     .command("repair [keyspace] [tables...]")
     .description("make the replicas of tables the same; views follow their tables")
-    .option("--full", "compare everything; so do all repairs", false)
+    .option("--full", "compare also what nobody has written since its last repair", false)
     .option("--partitioner-range", "only ranges of which the node is the first replica (-pr)", false)
     .option("--start-token <token>", "only behind this token (-st)")
     .option("--end-token <token>", "only up to this token (-et)")

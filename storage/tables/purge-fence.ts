@@ -18,7 +18,7 @@ export function purgeTimes(table: TableStore, nowSeconds: number, events: StoreE
   const { gcGraceSeconds } = table.schema.descriptor.options
   const masksBefore = table.schema.kind === "view" ? nowSeconds - Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS) : null
   const readAtSeconds = Math.min(nowSeconds, events.refreshedAt?.(table.schema) ?? nowSeconds)
-  return { nowSeconds, gcBefore: readAtSeconds - gcGraceSeconds, masksBefore }
+  return { nowSeconds, gcBefore: Math.min(readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity), masksBefore }
 }
 
 export interface FenceQuestion {

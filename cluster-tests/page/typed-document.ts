@@ -1,0 +1,77 @@
+// A document, typed as it stands there: every command is run, and says every line that the document shows. "…" is anything.
+//
+// Only places differ: the cluster has addresses and a directory of the test's own. What is read is asked again until it is so, as a reader would
+// who is faster than two seconds.
+import { execFile } from "node:child_process"
+import { readFileSync } from "node:fs"
+import { resolve } from "node:path"
+import { expect } from "vitest"
+import { FIRST_ADDRESS } from "../processes/cluster.ts"
+import { launch, temporaryDirectory } from "../processes/launcher.ts"
+
+const ROOT = resolve(import.meta.dirname, "../..")
+const PATIENCE_MS = 30_000
+const COMMAND_MS = 120_000
+const START = "npm start -- "
+
+interface Step {
+  readonly command: string
+  readonly lines: readonly string[]
+}
+
+/** Its first command starts the cluster. Resolves with the number of the others. */
+export async function typeDocument(path: string): Promise<number> {
+  const [first, ...others] = stepsOf(path)
+  expect(first?.command).toContain(START)
+  const directory = temporaryDirectory()
+  const launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, first?.command.slice(START.length).split(" "))
+  try {
+    for (const step of others) await take(step, directory.path)
+  } finally {
+    launched.process.kill("SIGTERM")
+    await launched.exit
+    directory.remove()
+  }
+  return others.length
+}
+
+function stepsOf(path: string): Step[] {
+  return [...readFileSync(`${ROOT}/${path}`, "utf8").matchAll(/^```console\n([^]*?)^```$/gm)].flatMap(([, block = ""]) =>
+    block.split(/^\$ /m).slice(1).map((text) => {
+      const [command = "", ...lines] = text.trimEnd().split("\n")
+      return { command, lines }
+    }))
+}
+
+async function take({ command, lines }: Step, directory: string): Promise<void> {
+  const isAskedAgain = /[ "]SELECT [^"]*"$| status$/.test(command) && !command.includes("CREATE")
+  const deadlineMs = performance.now() + PATIENCE_MS
+  let output = await type(command, directory)
+  // Without a connection nothing was done.
+  const isEarly = (): boolean => output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => says(output, line)))
+  while (isEarly() && performance.now() < deadlineMs) output = await type(command, directory)
+  expect(lines.filter((line) => !says(output, line)), `${command}\n${output}`).toEqual([])
+  // Where nothing is shown nothing has failed.
+  if (lines.length === 0) expect(output, command).not.toMatch(/error|exception/i)
+}
+
+function here(text: string): string {
+  return text.replaceAll("127.0.0.", FIRST_ADDRESS.replace(/\d+$/, ""))
+}
+
+function type(command: string, directory: string): Promise<string> {
+  const launcher = `"${process.execPath}" node/launch.mjs`
+  const typed = here(command).replaceAll(".belvedere/", `${directory}/`)
+    .replaceAll(/npm run (cqlsh|nodetool) --/g, `${launcher} $1`).replaceAll("npm run belvedere --", `${launcher}`)
+  const data = /^npm run belvedere -- (?!shell)/.test(command) ? ` --data "${directory}"` : ""
+  return new Promise((done) => {
+    execFile("sh", ["-c", `${typed}${data} 2>&1`], { cwd: ROOT, timeout: COMMAND_MS, env: { ...process.env, LC_ALL: "C.UTF-8" } }, (error, out) => {
+      done(error?.killed === true ? `${out}error: it does not end` : out)
+    })
+  })
+}
+
+function says(output: string, line: string): boolean {
+  const pattern = here(line).trim().split("…").map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replace(/ +/g, " +")).join(".*")
+  return new RegExp(`^ *${pattern} *$`, "m").test(output)
+}
