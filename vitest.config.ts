@@ -6,7 +6,7 @@ export default defineConfig({
   test: {
     include: ["**/*.test.ts"],
     // test:long sets the variable.
-    exclude: [...(process.env["RELEASE_TESTS"] === undefined ? ["cluster-tests/release/**"] : []), "node_modules/**", "dist/**", "cluster-tests/containers/**", "cluster-tests/page/**", "cluster-tests/clients/{drivers,mappers}.test.ts", "cluster-tests/processes/main-job.test.ts"],
+    exclude: [...(process.env["RELEASE_TESTS"] === undefined ? ["cluster-tests/release/**"] : []), "node_modules/**", "dist/**", "examples/**", "cluster-tests/scenarios/**", "cluster-tests/containers/**", "cluster-tests/page/**", "cluster-tests/clients/{drivers,mappers}.test.ts", "cluster-tests/processes/main-job.test.ts"],
     pool: "forks",
     maxWorkers: 2,
     testTimeout: 60_000,

@@ -9,6 +9,7 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
+  simulator: async () => (await import("./simulator.ts")).benchSimulator(),
   start: async () => (await import("./start.ts")).benchStart(3),
   storage: async (args) => (await import("./storage.ts")).benchStorage(args),
   views: async (args) => (await import("./views.ts")).benchViews(args),

@@ -34,6 +34,10 @@ const CAMPAIGNS: readonly Campaign[] = [
     environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
   },
   {
+    name: "drawn scenarios", file: "simulation/scenario/simulate.test.ts", unit: "seeds", perRound: 80, isInLedger: true,
+    environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
+  },
+  {
     name: "protocol fuzz", file: "cql/protocol/fuzz.test.ts", unit: "conversations", perRound: 100_000,
     environment: (first, count) => ({ FUZZ_SEED: String(first), FUZZ_COUNT: String(count) }),
   },

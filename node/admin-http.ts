@@ -9,6 +9,7 @@ import { createServer } from "../runtime/real/http.ts"
 import type { Log } from "./log.ts"
 import type { KeyPlace, NodeWatch } from "./page/node-watch.ts"
 import { answerPage } from "./page/page-http.ts"
+import { loggedActivity } from "./system-tables/activity-rows.ts"
 import { SnapshotError } from "../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
@@ -73,12 +74,17 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
       return send(response, 200, state.health())
     case "/metrics":
       return sendText(response, 200, "text/plain; version=0.0.4; charset=utf-8", state.metrics())
+    case "/activity": {
+      const after = Number(url.searchParams.get("after") ?? 0)
+      if (Number.isNaN(after)) throw new Error("after: the sequence number of an entry is expected")
+      return send(response, 200, { activity: loggedActivity(state.operations.system).filter(({ sequence }) => sequence > after) })
+    }
     case "/faults":
       return takeFaults(request, response, state, log)
     default:
       if (state.testing !== null && answerTesting(url, request, response, state.testing)) return
       if (url.pathname.startsWith("/operations/")) return operate(url, request, response, state, log)
-      return send(response, 404, { error: "known paths: /ready, /health, /metrics, /operations/VERB, /faults" })
+      return send(response, 404, { error: "known paths: /ready, /health, /metrics, /activity, /operations/VERB, /faults" })
   }
 }
 

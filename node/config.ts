@@ -47,6 +47,8 @@ export interface NodeConfig {
   readonly guardrails?: GuardrailSettings
   /** From when on a request is a slow query; 0: never; absent: as usual. */
   readonly slowQueryMs?: number
+  /** Statements that system_views.activity keeps; absent: none. */
+  readonly activityLogSize?: number
   /** Names out of a cassandra.yaml that change nothing: for one warning. */
   readonly ignoredSettings?: string
   /** Takes faults on the admin port. */

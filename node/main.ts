@@ -5,7 +5,9 @@ import { Command, InvalidArgumentError, Option } from "commander"
 import { DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
 import { type GuardrailSettings, parseGuardrail } from "../coordinator/guardrails/guardrail-settings.ts"
+import { MAX_ACTIVITY } from "../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
+import { integer } from "./integer-option.ts"
 import { DEFAULTS, type NodeConfig } from "./config.ts"
 import { ownVersion } from "./own-version.ts"
 import { type SecurityWords, addSecurityOptions, securitySettings } from "./security-settings.ts"
@@ -27,6 +29,13 @@ export async function main(argv: readonly string[]): Promise<void> {
   })
   addWords(program, "fault", "break a local cluster that runs in another terminal: fault --help", async (words: string[]) => {
     await (await import("./fault-command.ts")).runFaultCommand(words)
+  })
+  // The command line is the one place of node/ that reaches up into simulation/.
+  addWords(program, "simulate", "run a whole cluster under one seed, with load and faults: simulate --help", async (words: string[]) => {
+    await (await import("../simulation/commands/simulate-command.ts")).runSimulateCommand(words)
+  })
+  addWords(program, "scenario", "run scenario files on the simulator, processes or containers: scenario --help", async (words: string[]) => {
+    await (await import("../simulation/commands/scenario-command.ts")).runScenarioCommand(words)
   })
   program
     .command("watch")
@@ -149,6 +158,7 @@ function addNode(program: Command): void {
     .option("--range-timeout <ms>", "range_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.rangeMs)
     .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
     .option("--slow-query-timeout <ms>", "requests that take longer are in system_views.slow_queries; 0: none", integer(0, 3_600_000), DEFAULT_SLOW_QUERY_MS)
+    .option("--activity-log <count>", "keep so many of the last statements in system_views.activity", integer(0, MAX_ACTIVITY), 0)
     .option("--testing", "take faults on the admin port: PUT /faults", false)
     .addOption(new Option("--faults <json>", "the faults to start with").hideHelp())
     .addOption(new Option("--log-level <level>", "least level of what is logged").choices(["DEBUG", "INFO", "WARN", "ERROR"]).default("INFO"))
@@ -193,6 +203,7 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly rangeTimeout: number
   readonly writeTimeout: number
   readonly slowQueryTimeout: number
+  readonly activityLog: number
   readonly testing: boolean
   readonly faults?: string
   readonly logLevel: NodeConfig["logLevel"]
@@ -236,6 +247,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     ...(options.guardrail === undefined ? {} : { guardrails: options.guardrail }),
     timeouts: { readMs: options.readTimeout, rangeMs: options.rangeTimeout, writeMs: options.writeTimeout },
     slowQueryMs: options.slowQueryTimeout,
+    activityLogSize: options.activityLog,
     testing: options.testing,
     ...(options.faults === undefined ? {} : { faults: options.faults }),
     logLevel: options.logLevel,
@@ -280,12 +292,4 @@ function ip(text: string): string {
 function ipv4(text: string): string {
   if (!isIPv4(text)) throw new InvalidArgumentError("expected an IPv4 address")
   return text
-}
-
-function integer(least: number, most: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text)
-    if (!Number.isInteger(value) || value < least || value > most) throw new InvalidArgumentError(`expected a whole number from ${least} to ${most}`)
-    return value
-  }
 }

@@ -283,6 +283,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   }
   const system: SystemSource = {
     releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, snapshot: () => metadata.current(), self, liveness: heartbeats, generation: Math.floor(base.startedMicros / 1e6),
+    activityLog: () => executor.activity,
     clients: () => protocol.clients(), settings: () => settingRows(config), stats: (table) => store.stats(table), compactions: () => store.compactions?.() ?? [], activity,
     views: () => viewParts,
   }
@@ -319,6 +320,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     ...(logins === null ? {} : { logins: { hasPermissions: security.hasPermissions, hashPassword: logins.hashPassword, dataCenter: config.dataCenter, network: security } }),
   })
   if (security.auditCategories.length > 0) executor.audit = ports.audit?.record ?? null
+  executor.activity.resize(config.activityLogSize ?? 0)
   if (config.slowQueryMs !== undefined) executor.latencies.slow.thresholdMs = config.slowQueryMs
   const newest = rateLimited(new NewestSchema(executor, metadata), security.maxRequestsPerSecond, clock)
   const handler = base.ports.faultyHandler?.({

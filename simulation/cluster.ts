@@ -22,7 +22,7 @@ import type { NodeConfig } from "../node/config.ts"
 import type { StoreOptions } from "../storage/tables/store-options.ts"
 import { MemoryStore } from "./memory-store.ts"
 import { SimulatedClient } from "./simulated-client.ts"
-import { SimulatedNode } from "./simulated-node.ts"
+import { SimulatedNode, type SimulatedNodeOptions } from "./simulated-node.ts"
 
 /** Obligations that may be looked at after each event, on average. */
 const OWED_PER_EVENT = 50
@@ -41,6 +41,9 @@ export interface ClusterOptions {
   readonly onError?: (line: string) => void
   /** See SimulatedNodeOptions. */
   readonly metadataLagMs?: number
+  /** Fewer make a run faster, and find a broken invariant of the outbox later. */
+  readonly owedPerEvent?: number
+  readonly ports?: SimulatedNodeOptions["ports"]
   /** What differs from a node of datacenter1 on a rack of its own; asked at each start. */
   readonly configure?: (node: number) => Partial<NodeConfig>
   /** Takes what nodes log as warnings or worse; unset: it fails the run. */
@@ -71,7 +74,7 @@ export class SimulatedCluster {
         views.check()
         owed += views.pending
       }
-      nextCheck = events + owed / OWED_PER_EVENT
+      nextCheck = events + owed / (options.owedPerEvent ?? OWED_PER_EVENT)
     }
   }
 
@@ -204,9 +207,9 @@ export class SimulatedCluster {
   }
   /** As `restart`, without letting time pass. */
   async startNode(node: number): Promise<void> {
-    const { configure, storeOptions = {}, warned = null, onError, metadataLagMs } = this.#options
+    const { configure, storeOptions = {}, warned = null, onError, metadataLagMs, ports } = this.#options
     this.#nodes.set(node, await SimulatedNode.start(this.simulation.start(node), {
-      memory: this.#memoryOf(node), storeOptions, warned, config: configure?.(node) ?? {},
+      memory: this.#memoryOf(node), storeOptions, warned, config: configure?.(node) ?? {}, ...(ports === undefined ? {} : { ports }),
       ...(onError === undefined ? {} : { onError }), ...(metadataLagMs === undefined ? {} : { metadataLagMs }),
     }))
   }

@@ -51,6 +51,18 @@ export interface Knobs {
 /** For tests that ask for answers, not for what faults do: every request is answered in time. */
 export const PATIENT: Partial<Knobs> = { lostPerMille: 0, linkDelayMs: 0.5, diskStallMs: 50, linkStallMs: 50, unansweredBytes: 32 << 20 }
 
+/** Three nodes to which nothing happens by itself. */
+export const CALM_KNOBS: Knobs = {
+  nodes: 3, dataCenters: 1, racks: 1, copies: 3, sync: "periodic", segmentBytes: 256 << 10, skewMs: 0, linkDelayMs: 0.5,
+  lostPerMille: 0, twicePerMille: 0, diskStallMs: 0, linkStallMs: 0, stallEveryMs: 10_000, unansweredBytes: 32 << 20,
+  repairEverySeconds: 0,
+}
+
+/** Knobs that are whole numbers: the least and the greatest. */
+const WHOLE_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
+  nodes: [1, 50], dataCenters: [1, 2], racks: [1, 50], copies: [1, 50], segmentBytes: [4096, 1 << 30], stallEveryMs: [1, 1 << 30],
+}
+
 /** Repeated: that much likelier. */
 const CHOICES: { readonly [Name in keyof Knobs]: readonly Knobs[Name][] } = {
   nodes: [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7],
@@ -106,8 +118,13 @@ export class Environment {
 
   /** In calm, so that a schema can be made. */
   start(options: Omit<ClusterOptions, "seed" | "nodes">): Promise<SimulatedCluster> {
+    return SimulatedCluster.start(this.clusterOptions(options))
+  }
+
+  /** The options with what the knobs say added. */
+  clusterOptions(options: Omit<ClusterOptions, "seed" | "nodes">): ClusterOptions {
     const { knobs } = this
-    return SimulatedCluster.start({
+    return {
       ...options, seed: this.seed, nodes: knobs.nodes,
       simulation: { maxSkewMs: knobs.skewMs, ...options.simulation },
       storeOptions: { commitlogSync: knobs.sync, commitlogSegmentBytes: knobs.segmentBytes, ...options.storeOptions },
@@ -115,7 +132,7 @@ export class Environment {
         const place = Math.floor((node - 1) / knobs.dataCenters)
         return { ...options.configure?.(node), ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }), maxUnansweredBytes: knobs.unansweredBytes, dataCenter: `dc${((node - 1) % knobs.dataCenters) + 1}`, rack: `rack${(place % knobs.racks) + 1}` }
       },
-    })
+    }
   }
 
   begin({ simulation }: SimulatedCluster): void {
@@ -157,13 +174,16 @@ function draw(random: Random): Knobs {
 }
 
 /** "nodes=3 sync=batch". Throws on a name or a value that is none. */
-function knobsOf(text: string): Partial<Knobs> {
+export function knobsOf(text: string): Partial<Knobs> {
   const words = text.split(" ").filter((word) => word !== "")
   return Object.fromEntries(words.map((word) => {
     const [name = "", value = ""] = word.split("=")
     const choices = CHOICES[name as keyof Knobs] as readonly unknown[] | undefined
-    if (choices === undefined) throw new Error(`SIMULATION_KNOBS: no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
-    if (typeof choices[0] === "string" ? !choices.includes(value) : !(Number(value) >= 0)) throw new Error(`SIMULATION_KNOBS: ${word}`)
+    if (choices === undefined) throw new Error(`no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
+    const [least, most] = WHOLE_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
+    const isNumber = (name in WHOLE_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) && Number(value) >= least && Number(value) <= most
+    if (typeof choices[0] !== "string" && !isNumber) throw new Error(`${word}: expected a number from ${least} to ${most}`)
+    if (typeof choices[0] === "string" && !choices.includes(value)) throw new Error(`${word}: expected ${[...new Set(choices)].join(", ")}`)
     return [name, typeof choices[0] === "string" ? value : Number(value)]
   }))
 }

@@ -26,6 +26,8 @@ export interface SimulatedNodeOptions {
   readonly storeOptions: Partial<StoreOptions>
   /** How long the files of identity and metadata take at most. */
   readonly metadataLagMs?: number
+  /** Puts other ports in the place of simulated ones. */
+  readonly ports?: (ports: NodePorts, process: SimulatedProcess) => NodePorts
   /** Takes the place of the engine. */
   readonly memory: MemoryStore | null
   /** Gets what the node logs as an error; unset: that fails the run. */
@@ -87,7 +89,8 @@ export class SimulatedNode {
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
     const given = { ...config, storage, ...options.config }
-    const parts = await wireNode(portsOf(process, given, options, lag), given, logOf(process, options), NODE_EVENTS)
+    const ports = portsOf(process, given, options, lag)
+    const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
     await startNode(parts)
     return new SimulatedNode(process, parts, lag)
   }

@@ -23,7 +23,7 @@ import { LatencyHistogram } from "./latency-histogram.ts"
 import { PendingWork } from "./pending-work.ts"
 import { OPERATION, type OperationHistograms } from "./request-latencies.ts"
 import { CurrentTrace } from "./trace.ts"
-import { type ReadCounts, tracedApply, tracedRead } from "./traced-store.ts"
+import { type ReadCounts, tracedApply, tracedDerive, tracedRead } from "./traced-store.ts"
 
 /** Powers of two. */
 const OPERATIONS_PER_TIMING = 16
@@ -95,7 +95,8 @@ export class TimedStore implements LocalStore {
     const { trace } = this.#tracing
     if (trace === null) return this.#apply(bytes, source, derive, patienceMs)
     const tables = tablesOf(bytes).map((id) => this.#tableById(id))
-    return tracedApply(trace, tables, derive !== null, () => this.#apply(bytes, source, derive, patienceMs))
+    const telling = derive === null ? null : tracedDerive(trace, derive, this.#tableById)
+    return tracedApply(trace, tables, derive !== null, () => this.#apply(bytes, source, telling, patienceMs))
   }
 
   #apply(bytes: Buffer, source: ApplySource, derive: Derive | null, patienceMs: number): Maybe<LogPosition> {

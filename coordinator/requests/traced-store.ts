@@ -1,9 +1,11 @@
 // What a node does with its own tables for a request that is traced, told as Cassandra tells it.
+import type { Derive } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { toBigInt } from "../../data/timestamp.ts"
-import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { tablesOf } from "../../data/mutation-updates.ts"
 import type { Trace } from "./trace.ts"
 
 /** Of one read, as far as it has come. */
@@ -20,7 +22,23 @@ export function tracedApply<T>(trace: Trace, tables: readonly (TableSchema | nul
   trace.event("Appending to commitlog")
   return whenDone(apply(), () => {
     for (const table of tables) if (table !== null) trace.event(`Adding to ${table.name} memtable`)
+    for (const table of tables) tellView(trace, table)
   })
+}
+
+/** The same derivation, which tells of the entries that this node writes for itself. It goes without the flat way. */
+export function tracedDerive(trace: Trace, derive: Derive, tableById: (id: TableId) => TableSchema | null): Derive {
+  return (table, existing, incoming, merged, out) => derive(table, existing, incoming, merged, {
+    obligation: (bytes) => out.obligation(bytes),
+    entry: (mutation) => {
+      for (const id of tablesOf(Buffer.from(mutation))) tellView(trace, tableById(id))
+      out.entry(mutation)
+    },
+  })
+}
+
+function tellView(trace: Trace, table: TableSchema | null): void {
+  if (table?.kind === "view") trace.event(`Updating view ${table.keyspace}.${table.name}`)
 }
 
 /** `sstables`: that the table has. */

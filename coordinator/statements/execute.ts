@@ -167,6 +167,10 @@ export class StatementExecutor implements Executor {
     this.#tracing.probability = probability
   }
 
+  get activity(): Tracing["activity"] {
+    return this.#tracing.activity
+  }
+
   /** See BatchWriter.sizes. */
   get batchSizes(): BatchWriter["sizes"] {
     return this.#batches.sizes
@@ -236,6 +240,7 @@ export class StatementExecutor implements Executor {
   #batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply, keyspace: string | null, session: TraceSession | null): void {
     const texts: string[] = []
     reply.statement = texts
+    if (session !== null) session.statements = texts
     const statements = entries.map((entry) => this.#batchStatement(entry, keyspace, texts, options, reply))
     if (statements.some(({ plan }) => plan.kind === "cas")) {
       this.#later(this.#conditional(bindConditionalBatch(statements, this.#nowSeconds(options)), options, reply), reply, session)
@@ -285,7 +290,7 @@ export class StatementExecutor implements Executor {
     try {
       this.#deps.coordinator.tracing.run(session, run)
     } catch (error) {
-      session.finish()
+      session.finish(error)
       throw error
     }
   }
@@ -526,7 +531,7 @@ export class StatementExecutor implements Executor {
     work.then(
       () => session?.finish(),
       (error: unknown) => {
-        session?.finish()
+        session?.finish(error)
         reply.error(clientErrorOf(error))
       },
     )

@@ -49,7 +49,7 @@ export class WriteRun implements Completion {
     this.reply = null
     this.session = null
     if (this.#pool.length < MAX_POOLED) this.#pool.push(this)
-    session?.finish()
+    session?.finish(error)
     if (error === null) reply.void()
     else reply.error(error)
   }
@@ -180,7 +180,7 @@ export class ReadRun implements Completion {
 
   #fail(error: RequestError): void {
     const reply = this.reply as Reply
-    this.session?.finish()
+    this.session?.finish(error)
     this.#release()
     if (this.warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...this.warnings]
     reply.error(error)

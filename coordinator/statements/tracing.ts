@@ -9,6 +9,7 @@
 // 4. What is reported later is added to the events when it comes.
 //
 // With a probability, requests whose clients did not ask are traced as well (nodetool settraceprobability).
+// While the activity log is on (activity-log.ts), all others have sessions too, which are not written.
 import { CONSISTENCY, type Consistency, UnavailableError, consistencyName } from "../../cql/errors.ts"
 import { withoutPasswords } from "../../cql/language/redaction.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
@@ -27,8 +28,9 @@ import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import type { Trace, TracePart } from "../requests/trace.ts"
-import { MAX_FORKS, type TraceEvent, TraceEvents, type TraceParts, type TraceReport, sendingText } from "../requests/trace-parts.ts"
+import { MAX_FORKS, TraceEvents, type TraceParts, type TraceReport, sendingText } from "../requests/trace-parts.ts"
 import { WriteTimestamps } from "../requests/write-timestamps.ts"
+import { ActivityLog, type NodeEvent } from "./activity-log.ts"
 
 const TTL_SECONDS = 86_400
 const THREAD = "main"
@@ -69,6 +71,10 @@ export class Tracing {
   readonly #timestamps: WriteTimestamps
   /** Of requests whose clients do not ask for a trace. */
   probability = 0
+  readonly activity = new ActivityLog()
+  /** Whether the request that `isWanted` saw last is for system_traces, and whether any was. */
+  #isForTables = false
+  #hasWritten = false
   /** Not written yet, by id. */
   readonly #sessions = new Map<string, TraceSession>()
 
@@ -78,12 +84,13 @@ export class Tracing {
     deps.coordinator.traceParts.onReport((from, report) => this.#reported(from, report))
   }
 
-  /** Sets the reply's tracing id. */
   /** Whether to trace a request: cheap when the probability is 0. */
   isWanted(reply: Reply): boolean {
-    return reply.traced || (this.probability !== 0 && this.#deps.random.float() < this.probability)
+    this.#isForTables = reply.traced || (this.probability !== 0 && this.#deps.random.float() < this.probability)
+    return this.#isForTables || this.activity.capacity !== 0
   }
 
+  /** Sets the reply's tracing id. REQUIRES: `isWanted` has just said so. */
   begin(reply: Reply, { name, query, prepared }: TracedRequest, options: QueryOptions): TraceSession {
     const { clock, coordinator: { traceParts }, self } = this.#deps
     const id = traceParts.ids.next()
@@ -95,19 +102,24 @@ export class Tracing {
     parameters.set("serial_consistency_level", consistencyName(options.serialConsistency))
     if (prepared !== undefined) addValues(parameters, prepared, options.values)
     const description = { id, client: reply.client.remote, request: name, parameters, startedAtMicros: clock.nowMicros() }
-    const session = new TraceSession(clock, traceParts, self, description, () => this.#write(session))
-    this.#sessions.set(id.toString("latin1"), session)
+    const write = this.#isForTables ? () => this.#write(session) : null
+    const session: TraceSession = new TraceSession(clock, traceParts, self, description, write)
+    if (write !== null) this.#sessions.set(id.toString("latin1"), session)
+    this.activity.add(session)
     return session
   }
 
   #reported(from: NodeId, report: TraceReport): void {
     const session = this.#sessions.get(report.session.toString("latin1"))
-    if (session !== undefined) session.reported(from, report)
-    else this.#safely(() => this.#insertEvents(report.session, report.events.map((event) => ({ from, event })), () => undefined))
+    if (session !== undefined) return session.reported(from, report)
+    const logged = this.activity.find(report.session)
+    logged?.reported(from, report)
+    if (logged?.isForTables ?? this.#hasWritten) this.#safely(() => this.#insertEvents(report.session, report.events.map((event) => ({ from, event })), () => undefined))
   }
 
   #write(session: TraceSession): void {
     const { id } = session.description
+    this.#hasWritten = true
     this.#sessions.delete(id.toString("latin1"))
     this.#safely(() => this.#insertEvents(id, session.events, () => this.#insertSession(session)))
   }
@@ -178,27 +190,25 @@ interface SessionDescription {
   readonly startedAtMicros: number
 }
 
-interface NodeEvent {
-  readonly from: NodeId
-  readonly event: TraceEvent
-}
-
 export class TraceSession implements Trace {
   readonly description: SessionDescription
   readonly coordinator: NodeId
   durationMicros = 0
+  /** Of a batch message. */
+  statements: readonly string[] = []
+  error: string | null = null
   readonly #clock: Clock
   readonly #parts: TraceParts
   readonly #own: TraceEvents
   readonly #reported: NodeEvent[] = []
-  readonly #write: () => void
+  readonly #write: (() => void) | null
   /** Parts that have not reported. What the network loses or repeats makes it wrong, which costs a wait or an event too late. */
   #missing = 0
   #forks = 0
   #isFinished = false
   #isWritten = false
 
-  constructor(clock: Clock, parts: TraceParts, self: NodeId, description: SessionDescription, write: () => void) {
+  constructor(clock: Clock, parts: TraceParts, self: NodeId, description: SessionDescription, write: (() => void) | null) {
     this.#clock = clock
     this.#parts = parts
     this.coordinator = self
@@ -207,6 +217,9 @@ export class TraceSession implements Trace {
     this.description = description
   }
 
+  get isForTables(): boolean {
+    return this.#write !== null
+  }
   get session(): Buffer {
     return this.description.id
   }
@@ -215,7 +228,7 @@ export class TraceSession implements Trace {
   }
 
   event(activity: string): void {
-    if (!this.#isWritten) this.#own.add(activity)
+    this.#own.add(activity)
   }
   asked(node: NodeId, message: string, size: number): void {
     this.#missing++
@@ -234,10 +247,12 @@ export class TraceSession implements Trace {
   }
 
   /** The client has its answer. Again: changes nothing. */
-  finish(): void {
+  finish(error: unknown = null): void {
     if (this.#isFinished) return
     this.#isFinished = true
     this.durationMicros = this.#own.elapsedMicros
+    if (error instanceof Error) this.error = error.message
+    if (this.#write === null) return
     this.#clock.after(REPORTS_WAIT_MS, () => this.#writeOnce())
     this.#writeWhenWhole()
   }
@@ -248,7 +263,7 @@ export class TraceSession implements Trace {
   #writeOnce(): void {
     if (this.#isWritten) return
     this.#isWritten = true
-    this.#write()
+    this.#write?.()
   }
 }
 

@@ -15,7 +15,8 @@ const stamps: SourceStamp[] = []
 await build({
   input: { main: entry },
   platform: "node",
-  external: (name) => !name.startsWith(".") && !isAbsolute(name),
+  // The simulator's commands never run from the command line's bundle, and would cut it into more files.
+  external: (name) => (!name.startsWith(".") && !isAbsolute(name)) || name.startsWith("../simulation/commands/"),
   plugins: [{ name: "sources", load }],
   logLevel: "silent",
   output: { dir: directory, entryFileNames: "[name].mjs", chunkFileNames: "[name].mjs", comments: false },

@@ -16,6 +16,8 @@ export interface FaultyNode {
   readonly takesFaults: boolean
   readonly isPaused: boolean
   resume(): void
+  /** Of a node in this process: it is told so, and not through its admin port. */
+  take?(faults: NodeFaults): void
 }
 
 export interface ListedFault {
@@ -117,6 +119,7 @@ export class ClusterFaults {
   }
 
   async #tell(node: FaultyNode): Promise<void> {
+    if (node.take !== undefined) return node.take(this.of(node) ?? NO_FAULTS)
     if (!node.takesFaults || node.isPaused) return
     const body = JSON.stringify(this.of(node) ?? NO_FAULTS)
     const response = await fetch(`http://${node.address}:${node.adminPort}/faults`, { method: "PUT", body, signal: AbortSignal.timeout(TIMEOUT_MS) }).catch((error: unknown) => error as Error)

@@ -110,6 +110,11 @@ function disk(given: GivenWords, kinds: readonly DiskFaultKind[], code: string |
   return { kind: "disk", node, faults: meant.map((kind) => ({ kind, code, delayMs, path })) }
 }
 
+/** A line as words; double quotes keep blanks inside one. */
+export function splitWords(text: string): string[] {
+  return (text.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1"))
+}
+
 /** "1.5s" in milliseconds. */
 export function duration(word: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(word)

@@ -34,6 +34,8 @@ function addControls(tool: Command, ask: Ask): void {
   }
   addReport<{ probability: number }>(tool, ask, { name: "gettraceprobability", description: "print which part of all requests is traced" },
     ({ probability }) => `Current trace probability: ${Number.isInteger(probability) ? probability.toFixed(1) : probability}\n`)
+  tool.command("setactivitylog <count>").description("keep so many of the last statements in system_views.activity; 0: none")
+    .action((count: string) => run(() => ask("setactivitylog", [["count", count]])))
   tool.command("settraceprobability <probability>").description("trace a part of all requests, from 0 to 1").action((probability: string) => run(() => ask("settraceprobability", [["probability", probability]])))
   addReport<{ type: string; timeoutMs: number }>(tool, ask, { name: "gettimeout <type>", description: "print a timeout: read, range, write, counterwrite, cascontention or truncate", parameters: ([type = ""]) => [["type", type]] },
     ({ type, timeoutMs }) => `Current timeout for type ${type}: ${timeoutMs} ms\n`)

@@ -1,5 +1,6 @@
 // What this node is and does, and what an operator changes about it while it runs: nodetool info, version, tpstats, clientstats,
 // viewbuildstatus, status and control of the client port, timeouts and traces.
+import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { getHeapStatistics } from "node:v8"
 import { allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
 import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/figures-rows.ts"
@@ -45,6 +46,12 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
   },
   disablebinary: async ({ controls }) => {
     await controls.closeBinary()
+    return {}
+  },
+  setactivitylog: ({ system }, parameters) => {
+    const text = parameters.get("count") ?? ""
+    if (!/^\d+$/.test(text) || Number(text) > MAX_ACTIVITY) throw new UsageError(`count must be a number from 0 to ${MAX_ACTIVITY}`)
+    system.activityLog?.().resize(Number(text))
     return {}
   },
   gettraceprobability: ({ controls }) => ({ probability: controls.traceProbability }),

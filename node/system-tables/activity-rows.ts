@@ -1,4 +1,5 @@
 // Rows of system_views: what this node is doing.
+import type { ActivityEntry } from "../../coordinator/statements/activity-log.ts"
 import type { KeyspaceSchema } from "../../data/schema.ts"
 import { taskUuid } from "./compaction-history.ts"
 import type { SystemSource } from "./system-source.ts"
@@ -26,6 +27,19 @@ export function clientsRows(source: SystemSource): SystemRow[] {
       username: client.role ?? "anonymous",
     }
   })
+}
+
+/** The activity log, with addresses for nodes. */
+export function loggedActivity(source: SystemSource): ActivityEntry[] {
+  return source.activityLog?.().entries((node) => source.snapshot().nodes.get(node)?.listenAddress ?? "0.0.0.0") ?? []
+}
+
+export function activityRows(source: SystemSource): SystemRow[] {
+  return loggedActivity(source).map(({ sequence, startedAtMicros, durationMicros, values, viewUpdates, ...same }) => ({
+    ...same, sequence: BigInt(sequence), started_at: BigInt(Math.floor(startedAtMicros / 1000)), bound_values: values,
+    duration_micros: durationMicros === null ? null : BigInt(durationMicros),
+    view_updates: viewUpdates.map(({ view, node }) => `${view} on ${node}`),
+  }))
 }
 
 export function settingsRows(source: SystemSource): SystemRow[] {

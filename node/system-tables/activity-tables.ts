@@ -7,6 +7,18 @@ const DISTRIBUTION = { count: BIGINT, max: DOUBLE, p50th: DOUBLE, p99th: DOUBLE 
 
 export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
   {
+    // Ours alone.
+    id: 484,
+    name: "activity",
+    options: { comment: "The last statements that this node coordinated" },
+    partitionKey: { coordinator: INET },
+    clustering: { sequence: BIGINT },
+    regular: {
+      bound_values: frozenList(TEXT), consistency: TEXT, duration_micros: BIGINT, error: TEXT, hinted: frozenList(INET),
+      replicas: frozenList(INET), started_at: TIMESTAMP, statement: TEXT, view_updates: frozenList(TEXT),
+    },
+  },
+  {
     id: 400,
     name: "batch_metrics",
     options: { comment: "Metrics specific to batch statements" },

@@ -7,7 +7,7 @@ import { ownReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { builtIndexesRows, storageAttachedIndexesRows } from "./index-rows.ts"
-import { clientsRows, diskUsageRows, settingsRows, sstableTasksRows } from "./activity-rows.ts"
+import { activityRows, clientsRows, diskUsageRows, settingsRows, sstableTasksRows } from "./activity-rows.ts"
 import { builtViewsRows, gossipRows, localRows, peersRows, peersV2Rows, viewBuildStatusRows, viewBuildsInProgressRows } from "./node-rows.ts"
 import {
   type SchemaRows, aggregatesRows, columnsRows, columnMasksRows, droppedColumnsRows, functionsRows, indexesRows, keyspacesRows, tablesRows, typesRows, viewsRows, virtualKeyspacesRows, virtualTablesRows,
@@ -28,6 +28,7 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system.built_views": builtViewsRows,
   "system.view_builds_in_progress": viewBuildsInProgressRows,
   "system_distributed.view_build_status": viewBuildStatusRows,
+  "system_views.activity": activityRows,
   "system_views.clients": clientsRows,
   "system_views.disk_usage": (source) => diskUsageRows(source, allKeyspaces(source)),
   "system_views.gossip_info": gossipRows,

@@ -58,7 +58,7 @@ VIRTUAL TABLE system_views.clients (
   ])
 })
 
-test("system_views has Cassandra's tables and columns, refused_hints, slow_queries, those of views and gossip_info.alive apart", async () => {
+test("system_views has Cassandra's tables and columns, activity, refused_hints, slow_queries, those of views and gossip_info.alive apart", async () => {
   await expect(`${describe("DESCRIBE KEYSPACE system_views").join("\n\n")}\n`).toMatchFileSnapshot("testdata/system-views.txt")
 })
 

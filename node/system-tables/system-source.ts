@@ -58,6 +58,8 @@ export interface SystemSource {
   /** The configuration in force, by name. */
   settings(): Iterable<readonly [string, string]>
   stats(table: TableId): TableStats
+  /** Absent: none is kept. */
+  activityLog?(): StatementExecutor["activity"]
   /** Compactions that run on this node. */
   compactions(): readonly RunningCompaction[]
   /** Absent: the tables made of it are empty. */

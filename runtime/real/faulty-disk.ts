@@ -20,11 +20,15 @@ export interface DiskFault {
   readonly path: string
 }
 
+type Later = (delayMs: number, fn: () => void) => void
+
 export class FaultyDisk implements Disk {
   readonly #disk: Disk
+  readonly #later: Later
   #faults: readonly DiskFault[] = []
 
-  constructor(disk: Disk) {
+  constructor(disk: Disk, later: Later = (delayMs, fn) => setTimeout(fn, delayMs)) {
+    this.#later = later
     this.#disk = disk
   }
 
@@ -74,8 +78,8 @@ export class FaultyDisk implements Disk {
       readNow: (into, at) => this.#refusing("read", path, () => file.readNow(into, at)),
       read: (into, at, done) => {
         const fault = this.#fault("read", path)
-        if (fault !== null) setImmediate(done, fault, 0)
-        else file.read(into, at, late(this.#delayMs("read", path), done))
+        if (fault !== null) this.#later(0, () => done(fault, 0))
+        else file.read(into, at, this.#late(this.#delayMs("read", path), done))
       },
       close: () => file.close(),
     }
@@ -116,11 +120,11 @@ export class FaultyDisk implements Disk {
   }
   #sync(file: AppendFile | WriteFile, path: string, done: DiskDone): void {
     const fault = this.#fault("sync", path)
-    if (fault !== null) setImmediate(done, fault)
-    else file.sync(late(this.#delayMs("sync", path), done))
+    if (fault !== null) this.#later(0, () => done(fault))
+    else file.sync(this.#late(this.#delayMs("sync", path), done))
   }
-}
 
-function late<T extends readonly unknown[]>(delayMs: number, done: (...answer: T) => void): (...answer: T) => void {
-  return delayMs === 0 ? done : (...answer) => void setTimeout(done, delayMs, ...answer)
+  #late<T extends readonly unknown[]>(delayMs: number, done: (...answer: T) => void): (...answer: T) => void {
+    return delayMs === 0 ? done : (...answer) => this.#later(delayMs, () => done(...answer))
+  }
 }

@@ -10,17 +10,22 @@
 // only unwinds a process that has just died.
 //
 // An event belongs to an owner (a node's clock). Events of an owner that is dead are skipped: this is how a killed process stops.
+// Those of one that is paused are held, and are overdue when it goes on. Overdue events run at once, in their order.
 import { assert } from "../pure.ts"
 import { SimulatedCrash } from "./simulated-crash.ts"
 import type { Trace } from "./trace.ts"
 
 const realImmediate = globalThis.setImmediate
 
+/** Node.js runs promise jobs between two immediates, but polls the operating system only after all that are queued. */
+const IMMEDIATES_AT_ONCE = 32
+
 /** 2025-01-01T00:00:00Z. */
 export const SIMULATION_START_MICROS = 1_735_689_600_000_000
 
 export interface Owner {
   readonly isAlive: boolean
+  readonly isPaused?: boolean
 }
 
 export interface ScheduledEvent {
@@ -49,6 +54,10 @@ export class Scheduler {
   readonly #heap: ScheduledEvent[] = []
   readonly #trace: Trace | null
   #turnEnd: { readonly owner: Owner | null; readonly fn: () => void }[] = []
+  #held: ScheduledEvent[] = []
+  #queuedImmediates = 0
+  #drained: (() => void) | null = null
+  #eventCount = 0
   #nowMicros = 0
   #sequence = 0
   #isRunning = false
@@ -61,6 +70,28 @@ export class Scheduler {
   /** Microseconds since the start of the simulation. */
   get nowMicros(): number {
     return this.#nowMicros
+  }
+
+  /** Events that have run so far. */
+  get eventCount(): number {
+    return this.#eventCount
+  }
+
+  /** When the next event is due; Infinity: there is none. */
+  get nextMicros(): number {
+    return this.#peek()?.atMicros ?? Infinity
+  }
+
+  /** Time passes in an instant, as for machines that slept: a timer that repeats fires once for all of it. */
+  jump(micros: number): void {
+    assert(micros >= 0, "time does not go back")
+    this.#nowMicros += Math.round(micros)
+  }
+
+  /** An owner is not paused any more. */
+  release(): void {
+    for (const event of this.#held) this.#push(event)
+    this.#held = []
   }
 
   schedule(delayMicros: number, fn: () => void, owner: Owner | null = null): ScheduledEvent {
@@ -103,10 +134,19 @@ export class Scheduler {
     if (!(error instanceof SimulatedCrash)) this.#failures.push(error)
   }
 
+  readonly #onImmediate = (): void => {
+    this.#queuedImmediates--
+    this.#drained?.()
+    this.#drained = null
+  }
+
   /** Runs all promise jobs, then throws what has failed since. */
   async #drain(): Promise<void> {
-    await new Promise((resolve) => {
-      realImmediate(resolve)
+    if (this.#queuedImmediates === 0) {
+      for (; this.#queuedImmediates < IMMEDIATES_AT_ONCE; this.#queuedImmediates++) realImmediate(this.#onImmediate)
+    }
+    await new Promise<void>((resolve) => {
+      this.#drained = resolve
     })
     if (this.afterEvent !== null) this.#call(this.afterEvent)
     if (this.#failures.length > 0) throw this.#failures[0]
@@ -121,7 +161,7 @@ export class Scheduler {
       if (typeof until === "function" && until()) return
       const next = this.#peek()
       if (next === null || next.atMicros > endMicros) break
-      this.#nowMicros = next.atMicros
+      this.#nowMicros = Math.max(this.#nowMicros, next.atMicros)
       left -= await this.#turn(left)
       if (left <= 0) throw this.#stuck("too many events")
     }
@@ -135,11 +175,12 @@ export class Scheduler {
 
   async #turn(maxEvents: number): Promise<number> {
     let count = 0
-    for (let event = this.#peek(); event !== null && event.atMicros === this.#nowMicros && count < maxEvents; event = this.#peek()) {
+    for (let event = this.#peek(); event !== null && event.atMicros <= this.#nowMicros && count < maxEvents; event = this.#peek()) {
       this.#pop()
       const { fn } = event
       event.fn = null
       count++
+      this.#eventCount++
       this.#trace?.record(event.atMicros, `event ${event.sequence}`)
       if (fn !== null) this.#call(fn)
       await this.#drain()
@@ -161,12 +202,15 @@ export class Scheduler {
     return count
   }
 
-  /** The next event that is neither cancelled nor of a dead owner. */
+  /** The next event that is neither cancelled nor of a dead or paused owner. */
   #peek(): ScheduledEvent | null {
     for (;;) {
       const first = this.#heap[0]
       if (first === undefined) return null
-      if (first.fn !== null && (first.owner === null || first.owner.isAlive)) return first
+      if (first.fn !== null && (first.owner === null || first.owner.isAlive)) {
+        if (first.owner?.isPaused !== true) return first
+        this.#held.push(first)
+      }
       this.#pop()
     }
   }

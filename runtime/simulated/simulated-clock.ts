@@ -11,7 +11,10 @@ export class SimulatedClock implements Clock, Owner {
   readonly scheduler: Scheduler
   /** How far this clock's wall time is off; may be changed at any time, as an administrator might. */
   skewMicros: number
+  /** For what the process has outside the simulation. */
+  onKill: (() => void) | null = null
   #isAlive = true
+  #isPaused = false
 
   constructor(options: { scheduler?: Scheduler; skewMicros?: number } = {}) {
     this.scheduler = options.scheduler ?? new Scheduler()
@@ -20,6 +23,15 @@ export class SimulatedClock implements Clock, Owner {
 
   get isAlive(): boolean {
     return this.#isAlive
+  }
+
+  /** As under SIGSTOP: timers, messages and answers of the disk wait. */
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+  set isPaused(isPaused: boolean) {
+    this.#isPaused = isPaused
+    if (!isPaused) this.scheduler.release()
   }
 
   nowMicros(): number {
@@ -53,6 +65,7 @@ export class SimulatedClock implements Clock, Owner {
 
   kill(): void {
     this.#isAlive = false
+    this.onKill?.()
   }
 
   /** See Scheduler.run. */

@@ -52,6 +52,8 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   syncLatencyMs: readonly [number, number]
   /** Reads and syncs wait for their end; null: there are none. */
   stalls: Stalls | null = null
+  /** The clock of the process that uses the disk: answers wait while it is paused. */
+  user: (Clock & { readonly isPaused: boolean }) | null = null
   readonly #options: SimulatedDiskOptions
   readonly #root = new DirectoryNode()
   readonly #journal = new NameJournal()
@@ -222,7 +224,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
       if (!(thrown instanceof DiskError)) throw thrown
       error = thrown
     }
-    this.later(this.#options.syncLatencyMs ?? [0.2, 2], generation, () => {
+    this.later(this.syncLatencyMs, generation, () => {
       if (error === null) settle()
       done(error)
     })
@@ -273,7 +275,9 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     const share = this.#options.random?.float() ?? 0
     const stalledMs = this.stalls?.remainingMs(this.#options.clock.monotonicMs()) ?? 0
     this.#options.clock.after(stalledMs + least + share * (greatest - least), () => {
-      if (generation === this.#generation && !this.#isCrashed) fn()
+      if (generation !== this.#generation || this.#isCrashed) return
+      if (this.user?.isPaused === true) this.user.after(0, fn)
+      else fn()
     })
   }
 

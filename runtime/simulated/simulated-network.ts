@@ -283,6 +283,9 @@ export class SimulatedNetwork implements NodeNetwork {
   get isAlive(): boolean {
     return this.#clock.isAlive && !this.#isStopped
   }
+  get isPaused(): boolean {
+    return this.#clock.isPaused
+  }
   get isRunning(): boolean {
     return this.isAlive && this.#handlers !== null
   }
@@ -369,6 +372,7 @@ export class SimulatedNetwork implements NodeNetwork {
 
   deliver(from: NodeId, lane: Lane, bytes: Uint8Array): void {
     if (!this.isRunning) return
+    if (this.isPaused) return void this.#clock.after(0, () => this.deliver(from, lane, bytes))
     this.#hub.trace?.record(this.#hub.scheduler.nowMicros, `message ${from}>${this.#self} lane ${lane}`, bytes)
     const own = Buffer.from(bytes)
     this.#handlers?.message(from, lane, own)
@@ -392,10 +396,10 @@ export class SimulatedNetwork implements NodeNetwork {
       const other = hub.machineAt(target)
       if (other === null) return
       const back = (fn: () => void): void => hub.transport(other.machine, this.machine, (isAnswered) => {
-        if (isAnswered && this.isAlive) fn()
+        if (isAnswered && this.isAlive && !this.isPaused) fn()
       })
       hub.transport(this.machine, other.machine, (isAsked) => {
-        if (!isAsked) return
+        if (!isAsked || (other.isAlive && other.isPaused)) return
         if (other.isAlive && other.#clusterId !== "" && this.#clusterId !== "" && other.#clusterId !== this.#clusterId) return back(() => fail("another cluster"))
         if (other.isAlive) back(() => this.heard(other))
         const isTaken = other.answer(copy, (answer) => {

@@ -101,6 +101,7 @@ export class Simulation {
     const random = this.#root.child(`process:n${node}:${incarnation}`)
     const skewMicros = Math.round((random.child("skew").float() * 2 - 1) * (this.#options.maxSkewMs ?? 0) * 1000)
     const clock = new SimulatedClock({ scheduler: this.scheduler, skewMicros })
+    disk.user = clock
     const jobs = new SimulatedJobs({ bodies: this.#options.bodies ?? {}, clock, disk, random: random.child("jobs") })
     const listener = this.clients.listener(clock)
     const process = { node, incarnation, clock, disk, network: this.hub.network(node, { clock }), random, jobs, listener }

@@ -24,6 +24,8 @@ export interface AnswerText {
   readonly pagingState: Buffer | null
   /** Serialised values. */
   readonly rows: readonly (readonly (Buffer | null)[])[]
+  /** Of rows their columns, of a prepared statement its bind variables. */
+  readonly columns?: readonly Column[]
   readonly prepared: PreparedAnswer | null
 }
 
@@ -72,7 +74,7 @@ function rowsText(reader: ByteReader): AnswerText {
   const { columns, pagingState } = readMetadata(reader)
   const rows = Array.from({ length: reader.int32("count") }, () => columns.map(() => readBytes(reader)))
   const lines = rows.map((row) => columns.map(({ type }, index) => wireValueText(type, row[index] ?? null)).join(" | ").replaceAll("\n", "\n    "))
-  return { kind: "rows", lines: [columnsText(columns), ...lines], pagingState, rows, prepared: null }
+  return { kind: "rows", lines: [columnsText(columns), ...lines], pagingState, rows, columns, prepared: null }
 }
 
 function columnsText(columns: readonly Column[]): string {
@@ -111,7 +113,7 @@ function preparedText(reader: ByteReader): AnswerText {
   const { columns } = readMetadata(reader)
   const lines = [`binds ${variables.length === 0 ? "nothing" : columnsText(variables)}${keys.length === 0 ? "" : `, key ${keys.join(" ")}`}`]
   if (columns.length > 0) lines.push(`gives ${columnsText(columns)}`)
-  return { kind: "prepared", lines, pagingState: null, rows: [], prepared: { id, resultMetadataId } }
+  return { kind: "prepared", lines, pagingState: null, rows: [], columns: variables, prepared: { id, resultMetadataId } }
 }
 
 function schemaText(reader: ByteReader): AnswerText {

@@ -78,6 +78,10 @@ export class CqlClient {
     if (answer !== undefined) waiting?.resolve(answer)
   }
 
+  get isClosed(): boolean {
+    return this.#failure !== null
+  }
+
   /** The connection is gone. */
   closed(): void {
     this.#failure = new Error("the server has closed the connection")

@@ -3,7 +3,7 @@
 // Law 1: a row is what was acknowledged last, or something written after that whose outcome nobody knows.
 // Law 2: a view row for every row of the base, and no other.
 import type { Random } from "../../runtime/random.ts"
-import { type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
+import { FIRST_TIMESTAMP, type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
 const ROWS_PER_CLIENT = 40
 const DELETED = "deleted"
@@ -20,16 +20,23 @@ export class Registers implements Workload {
   #last = 0
   /** By id: the last acknowledged content, and after it those of unknown outcome. */
   readonly #possible = new Map<number, string[]>()
+  readonly #isStamped: boolean
+
+  /** `isStamped`: writes carry timestamps of their own. Law 1 needs them where the nodes' clocks differ. */
+  constructor(isStamped = false) {
+    this.#isStamped = isStamped
+  }
 
   async step(client: number, session: Session, random: Random): Promise<void> {
     // Each client has rows of its own: writes of one row follow each other.
     const id = client + this.clients * random.below(ROWS_PER_CLIENT)
     const value = ++this.#last
     const how = random.below(8)
+    const using = this.#isStamped ? ` USING TIMESTAMP ${FIRST_TIMESTAMP + value}` : ""
     const text =
-      how === 0 ? `DELETE FROM ks.registers WHERE id = ${id}`
-      : how < 4 ? `UPDATE ks.registers SET a = ${value}, b = 'b${value}' WHERE id = ${id}`
-      : `INSERT INTO ks.registers (id, a, b) VALUES (${id}, ${value}, 'b${value}')`
+      how === 0 ? `DELETE FROM ks.registers${using} WHERE id = ${id}`
+      : how < 4 ? `UPDATE ks.registers${using} SET a = ${value}, b = 'b${value}' WHERE id = ${id}`
+      : `INSERT INTO ks.registers (id, a, b) VALUES (${id}, ${value}, 'b${value}')${using}`
     const content = how === 0 ? DELETED : `${value} | 'b${value}'`
     const { kind } = await session.ask(text)
     this.steps++

@@ -1,6 +1,7 @@
 // What a load under faults consists of: clients that do one step after the other, and a judge that knows what they were told.
 import type { Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
+import type { Client } from "../public-types.ts"
 
 /** Rows of one read, values as text. */
 export type Rows = readonly (readonly string[])[]
@@ -15,6 +16,8 @@ export interface Outcome {
 export interface Session {
   /** At QUORUM unless said. Throws for an error that no fault explains; `expected`: further errors that one does. */
   ask(text: string, consistency?: Consistency, expected?: RegExp): Promise<Outcome>
+  /** Where the session has one: a client with a driver's values. */
+  readonly client?: Client
 }
 
 export interface Verdict {
@@ -35,6 +38,8 @@ export interface Workload {
   reads(): readonly string[]
   /** Judges the answers to `reads()`, in their order. */
   judge(answers: readonly Rows[]): Verdict
+  /** Judges by asking, once all faults are over. Throws while something is wrong. */
+  check?(session: Session): Promise<void>
   /** Steps so far, and how many of them nobody knows the outcome of. */
   readonly steps: number
   readonly unknown: number
@@ -42,7 +47,17 @@ export interface Workload {
   renew?(session: Session): Promise<void>
 }
 
+/** Far from any clock, so that counted timestamps are never taken for late writes. */
+export const FIRST_TIMESTAMP = 4_000_000_000_000_000
+
 /** What only one of the two has. */
 export function differing<T>(one: ReadonlySet<T>, other: ReadonlySet<T>): T[] {
   return [...[...one].filter((value) => !other.has(value)), ...[...other].filter((value) => !one.has(value))]
+}
+
+/** Counts a step of the workload by how it ended, and hands the outcome on. */
+export function counted(workload: { steps: number; unknown: number }, outcome: Outcome): Outcome {
+  workload.steps++
+  if (outcome.kind === "unknown") workload.unknown++
+  return outcome
 }

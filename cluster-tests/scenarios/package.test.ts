@@ -1,14 +1,14 @@
 // What `npm pack` makes, as a user gets it: installed in an empty folder by the machine's own npm and Node.js, started through its
 // bin, asked through the native protocol.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs"
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { delimiter, join, resolve } from "node:path"
 import { promisify } from "node:util"
 import { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { FIRST_ADDRESS } from "./cluster.ts"
-import { survivors } from "./launcher.ts"
+import { FIRST_ADDRESS } from "../processes/cluster.ts"
+import { survivors } from "../processes/launcher.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 const folder = mkdtempSync(join(tmpdir(), "belvedere-package-"))
@@ -75,7 +75,7 @@ afterAll(async () => {
 
 test("the tarball holds the program and nothing that only tests use", () => {
   expect(packedFiles).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/node/launch.mjs", "dist/node/main.js", "dist/runtime/real/job-worker.js"]))
-  expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|\.ts$|^node_modules/.test(file))).toEqual([])
+  expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|(?<!\.d)\.ts$|^node_modules/.test(file) && !file.startsWith("examples/"))).toEqual([])
 })
 
 test("installed it takes at most 25 MB beside Node.js", () => {
@@ -88,6 +88,22 @@ test("installed it takes at most 25 MB beside Node.js", () => {
 test("npx runs the bin under the Node.js that came with the package", async () => {
   // The command line answers only under Node.js 24.
   expect(await npm(folder, "exec", "--offline", "--", "belvedere", "--help")).toContain("Usage: belvedere")
+})
+
+test("the examples run as a user's own files, and the declarations fit them", async () => {
+  cpSync(join(folder, "node_modules/belvedere/examples"), folder, { recursive: true })
+  symlinkSync(join(ROOT, "node_modules/vitest"), join(folder, "node_modules/vitest"))
+  const node = async (...words: string[]): Promise<string> =>
+    (await promisify(execFile)(process.execPath, words, { cwd: folder, env: { PATH: process.env["PATH"], NO_COLOR: "1" } })
+      .catch((error: { stdout: string; stderr: string }) => expect.fail(error.stdout + error.stderr))).stdout
+  expect(await node("--test", "node-test.test.mjs")).toMatch(/pass 2/)
+  expect(await node("node_modules/vitest/vitest.mjs", "run", "vitest.test.mjs")).toMatch(/2 passed/)
+  const bin = "node_modules/belvedere/dist/node/launch.mjs"
+  expect(await node(bin, "simulate", "--workload", "seats.mjs")).toContain(": ok")
+  expect(await node(bin, "scenario", "node_modules/belvedere/scenarios/hints.txt")).toContain(": ok")
+  writeFileSync(join(folder, "wrong.mts"), 'import { startCluster } from "belvedere"\n// @ts-expect-error\nstartCluster({ nodes: "3" })\n')
+  const options = "--noEmit --strict --checkJs --skipLibCheck --module nodenext --types node".split(" ")
+  await node(join(ROOT, "node_modules/.bin/tsc"), ...options, "wrong.mts", "vitest.test.mjs", "seats.mjs")
 })
 
 test("an installed node flushes in its worker, and an installed cluster finds the data", async () => {

@@ -1,0 +1,30 @@
+// The classic mistakes of a replicated store, each with the scenario that it turns red and what that says then.
+import type { PlantedBug } from "./planted-bug.ts"
+
+export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; readonly symptom: RegExp })[] = [
+  {
+    name: "skipped-fsync", scenario: "power-loss", symptom: /is lost|acknowledged|that was synced/, file: "storage/log/commit-log-sync.ts",
+    right: ";(segment.file as WriteFile).sync((error) => {", wrong: "Promise.resolve(null).then((error) => {",
+  },
+  {
+    name: "answer-before-quorum", scenario: "quorum-overlap", symptom: /is lost/, file: "coordinator/writes/write-record.ts",
+    right: "this.received < this.required", wrong: "this.received < this.required - 1",
+  },
+  {
+    name: "lost-hint", scenario: "hints", symptom: /but got nothing/, file: "coordinator/hints/hints.ts",
+    right: "peer.append(mutation,", wrong: "if (nowMicros % 7 !== 0) peer.append(mutation,",
+  },
+  {
+    name: "reused-ballot", scenario: "contended-conditions", symptom: /balances|applied|counts/, file: "coordinator/paxos/paxos-proposer.ts",
+    right: "return { micros: this.#lastMicros, node: this.#proposer }",
+    wrong: "return newest !== null && this.#lastMicros % 2 === 0 ? newest : { micros: this.#lastMicros, node: this.#proposer }",
+  },
+  {
+    name: "forgotten-obligation", scenario: "owed-view-rows", symptom: /(missing|ghost) row/, file: "coordinator/views/view-manager.ts",
+    right: "this.#replayed.push({ bytes, position })", wrong: "return",
+  },
+  {
+    name: "early-purge", scenario: "tombstone-outlives-compaction", symptom: /but got 1/, file: "storage/tables/purge-fence.ts",
+    right: "gcBefore: readAtSeconds - gcGraceSeconds", wrong: "gcBefore: readAtSeconds - gcGraceSeconds / 1000",
+  },
+]

@@ -1,0 +1,15 @@
+// The command line of this checkout, run to its end.
+import { execFile } from "node:child_process"
+import { dirname } from "node:path"
+
+export const ROOT = dirname(dirname(import.meta.dirname))
+
+/** `bug`: the name of one to plant. */
+export function belvedere(words: string, bug?: string): Promise<{ readonly code: unknown; readonly output: string }> {
+  const planting = bug === undefined ? [] : ["--import", "./cluster-tests/planted/plant.ts"]
+  const options = { cwd: ROOT, env: { ...process.env, PLANTED_BUG: bug }, timeout: 390_000, maxBuffer: 64 << 20 }
+  return new Promise((resolve) => {
+    execFile(process.execPath, [...planting, "node/launch.mjs", ...words.split(" ")], options, (error, stdout, stderr) =>
+      resolve({ code: error === null ? 0 : error.code, output: stdout + stderr }))
+  })
+}

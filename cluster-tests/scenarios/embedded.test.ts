@@ -1,0 +1,78 @@
+import { Client, types } from "cassandra-driver"
+import { afterAll, afterEach, expect, test, vi } from "vitest"
+import { canBind } from "../../node/local-cluster.ts"
+import { startCluster } from "../../simulation/embedded/start-cluster.ts"
+
+const SCHEMA = `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}; USE ks;
+  CREATE TABLE t (k int PRIMARY KEY, v int);
+  CREATE MATERIALIZED VIEW by_v AS SELECT * FROM t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)`
+const INSERT = "INSERT INTO ks.t (k, v) VALUES (?, ?)"
+const { all, quorum } = types.consistencies
+const cluster = await startCluster({ nodes: 3, schema: SCHEMA, activity: true })
+const client = new Client(cluster.clientOptions)
+await client.connect()
+const host = client.hosts.get(cluster.contactPoints[0]!)
+const ask = async (text: string, values: unknown[] = [], consistency = all): Promise<types.Row[]> =>
+  (await client.execute(text, values, { consistency, host, prepare: true })).rows
+
+afterEach(() => cluster.reset())
+afterAll(() => client.shutdown().then(cluster.stop))
+
+test("the activity log names replicas, hints, views and errors, and writes no traces", async () => {
+  await cluster.reset()
+  await cluster.kill("node3")
+  await ask(INSERT, [1, 2], quorum)
+  await expect(ask("SELECT * FROM ks.t WHERE k = 1")).rejects.toThrow()
+  await expect(cluster.execute("CREATE ROLE a WITH PASSWORD 'secret'")).rejects.toThrow()
+  const log = await cluster.activity()
+  expect(log[0]).toMatchObject({
+    statement: INSERT, values: ["1", "2"], consistency: "QUORUM", coordinator: "node1", replicas: ["node1", "node2"], hinted: ["node3"],
+    viewUpdates: [{ view: "ks.by_v", node: "node1" }, { view: "ks.by_v", node: "node2" }], error: null,
+  })
+  expect(log[1]).toMatchObject({ consistency: "ALL", replicas: [], error: expect.stringContaining("Cannot achieve") })
+  expect(JSON.stringify(log)).not.toContain("secret")
+  const rows = await ask("SELECT statement, replicas FROM system_views.activity", [], types.consistencies.one)
+  expect(rows.map((row) => row["statement"])).toEqual(log.map(({ statement }) => statement))
+  expect(String(rows[0]!["replicas"])).toBe("127.0.0.1,127.0.0.2")
+  await cluster.start("node3")
+  expect(await ask("SELECT * FROM system_traces.events")).toEqual([])
+})
+
+test("a paused node answers when it goes on", async () => {
+  await cluster.pause("node1")
+  const answered = vi.fn()
+  const writing = ask(INSERT, [1, 1], quorum).then(answered)
+  await cluster.execute("INSERT INTO ks.t (k, v) VALUES (2, 2)")
+  expect(answered).not.toHaveBeenCalled()
+  await cluster.resume("node1")
+  await writing
+})
+
+test("time that has passed ends a TTL, and a later write wins over a conditional one", async () => {
+  await ask(`${INSERT} USING TTL 86400`, [1, 1])
+  await cluster.advance("2d")
+  expect(await ask("SELECT v FROM ks.by_v")).toEqual([])
+  await ask(`${INSERT} IF NOT EXISTS`, [1, 2])
+  await ask(INSERT, [1, 3])
+  expect(await ask("SELECT v FROM ks.t")).toMatchObject([{ v: 3 }])
+})
+
+test("reset empties tables and views whatever was broken", async () => {
+  await ask(INSERT, [1, 1])
+  await cluster.partition("node2")
+  await cluster.kill("node3")
+  await cluster.reset()
+  expect([await ask("SELECT * FROM ks.t"), await ask("SELECT * FROM ks.by_v")]).toEqual([[], []])
+  await cluster.reset({ dropSchema: true })
+  await cluster.execute(SCHEMA)
+})
+
+test("mistakes are told, and a cluster that is stopped frees its port", async () => {
+  await expect(cluster.kill("node9")).rejects.toThrow("there is no node9")
+  await expect(cluster.advance(-1)).rejects.toThrow("expected a time")
+  await expect(startCluster({ nodes: 0 })).rejects.toThrow(RangeError)
+  const other = await startCluster()
+  await other.stop()
+  await expect(other.heal()).rejects.toThrow("the cluster is stopped")
+  expect(await canBind("127.0.0.1", other.clientOptions.protocolOptions.port)).toBe(true)
+})

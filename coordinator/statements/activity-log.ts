@@ -1,0 +1,109 @@
+// The last statements that this node coordinated, and who did what for each: system_views.activity.
+//
+// While it is on, every request is traced (tracing.ts) and its session kept here. An entry is read off the session's events when
+// somebody asks. So it goes on growing after the client has its answer, and a node whose report was lost is missing in it.
+import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { TraceEvent, TraceReport } from "../requests/trace-parts.ts"
+import { withoutPasswords } from "../../cql/language/redaction.ts"
+
+export const MAX_ACTIVITY = 100_000
+/** Stands in a statement where its password was. */
+const HIDDEN = "*******"
+/** What drivers ask by themselves, and the question for this log. */
+const SYSTEM_READ = /^\s*select\s[^']*?\bfrom\s+"?system(_schema|_views|_virtual_schema|_traces)?"?\./i
+
+export interface NodeEvent {
+  readonly from: NodeId
+  readonly event: TraceEvent
+}
+
+/** What the log needs of a TraceSession. */
+export interface LoggedSession {
+  readonly session: Buffer
+  readonly coordinator: NodeId
+  readonly description: { readonly parameters: ReadonlyMap<string, string>; readonly startedAtMicros: number }
+  readonly statements: readonly string[]
+  readonly events: readonly NodeEvent[]
+  /** 0: it still runs. */
+  readonly durationMicros: number
+  readonly error: string | null
+  readonly isForTables: boolean
+  reported(from: NodeId, report: TraceReport): void
+}
+
+/** The fields are described in docs/activity.md. */
+export interface ActivityEntry {
+  readonly sequence: number
+  readonly startedAtMicros: number
+  readonly durationMicros: number | null
+  readonly statement: string
+  readonly values: string[]
+  readonly consistency: string
+  readonly error: string | null
+  readonly coordinator: string
+  readonly replicas: string[]
+  readonly hinted: string[]
+  readonly viewUpdates: { readonly view: string; readonly node: string }[]
+}
+
+export class ActivityLog {
+  /** By id, the oldest first. */
+  readonly #sessions = new Map<string, LoggedSession>()
+  #capacity = 0
+  #dropped = 0
+
+  /** 0: the log is off. */
+  get capacity(): number {
+    return this.#capacity
+  }
+
+  /** The oldest entries go until the rest fits. */
+  resize(capacity: number): void {
+    this.#capacity = capacity
+    for (const id of this.#sessions.keys()) {
+      if (this.#sessions.size <= capacity) break
+      this.#sessions.delete(id)
+      this.#dropped++
+    }
+  }
+
+  add(session: LoggedSession): void {
+    if (this.#capacity === 0 || SYSTEM_READ.test(session.description.parameters.get("query") ?? "")) return
+    this.#sessions.set(session.session.toString("latin1"), session)
+    this.resize(this.#capacity)
+  }
+
+  find(id: Buffer): LoggedSession | undefined {
+    return this.#sessions.get(id.toString("latin1"))
+  }
+
+  /** In the order in which they began. `hinted` holds addresses, whatever `nameOf` gives. */
+  entries(nameOf: (node: NodeId) => string): ActivityEntry[] {
+    return [...this.#sessions.values()].map((session, index) => entryOf(session, this.#dropped + index + 1, nameOf))
+  }
+}
+
+function entryOf(session: LoggedSession, sequence: number, nameOf: (node: NodeId) => string): ActivityEntry {
+  const { description: { parameters, startedAtMicros }, events } = session
+  /** What the pattern captures, and on which node; each pair once. */
+  const found = (pattern: RegExp): (readonly [string, string])[] => [...new Map(events.flatMap(({ from, event }) => {
+    const what = pattern.exec(event.activity)?.[1]
+    return what === undefined ? [] : [[`${from} ${what}`, [what, nameOf(from)]] as const]
+  })).values()]
+  const viewUpdates = found(/^Updating view (.+)/).map(([view, node]) => ({ view, node }))
+  // Owners of a view and keepers of the batch log write as well, but not as replicas of the statement.
+  const others = viewUpdates.map(({ view }) => view.slice(view.indexOf(".") + 1))
+  if (found(/^(Determining replicas for atomic batch)/).length > 0) others.push("batches")
+  const served = [...found(/^Adding to (.+) memtable/).filter(([table]) => !others.includes(table)), ...found(/^(Read) \d+ live rows/)]
+  const statement = parameters.get("query") ?? `BATCH ${session.statements.map((text) => withoutPasswords(text)).join("; ")}`
+  return {
+    sequence, startedAtMicros, statement, durationMicros: session.durationMicros || null,
+    // A syntax error quotes the statement.
+    error: session.error !== null && statement.includes(HIDDEN) ? HIDDEN : session.error,
+    values: [...parameters].filter(([name]) => name.startsWith("bound_var_")).map(([, value]) => value),
+    consistency: parameters.get("consistency_level") ?? "", coordinator: nameOf(session.coordinator),
+    replicas: [...new Set(served.map(([, node]) => node))], viewUpdates,
+    hinted: found(/^Writing a hint for \/(.+)/).map(([address]) => address),
+  }
+}

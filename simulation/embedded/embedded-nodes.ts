@@ -1,0 +1,137 @@
+// The nodes behind `startCluster`: a simulated cluster that keeps real time and serves real sockets.
+import { randomInt } from "node:crypto"
+import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
+import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
+import { splitWords } from "../../node/faults/fault-words.ts"
+import { canBind } from "../../node/local-cluster.ts"
+import { splitStatements } from "../../node/shell/split.ts"
+import { systemKeyspaces } from "../../node/system-tables/system-keyspaces.ts"
+import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
+import type { Activity } from "../public-types.ts"
+import { SimulatedClient } from "../simulated-client.ts"
+import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
+import { type NodeVerb, eventually, named } from "../testbeds/testbed.ts"
+import { PacedListener } from "./paced-listener.ts"
+import { Pacer } from "./pacer.ts"
+
+export interface Place {
+  readonly address: string
+  readonly port: number
+}
+
+/** Of links and disks. */
+const LATENCY_MS = 0.01
+const PORT_ATTEMPTS = 50
+
+/** An address each and one port, which is all that some drivers can do. Where only 127.0.0.1 exists, a port each. */
+export async function freePlaces(nodes: number): Promise<Place[]> {
+  const hasOwnAddresses = await canBind(`127.0.0.${nodes}`)
+  for (let left = PORT_ATTEMPTS; left > 0; left--) {
+    // Below the ports of outgoing connections, one of which could take that of a node that is down.
+    const port = randomInt(10_000, 32_000)
+    const places = Array.from({ length: nodes }, (_, index) =>
+      (hasOwnAddresses ? { address: `127.0.0.${index + 1}`, port } : { address: "127.0.0.1", port: port + index }))
+    if ((await Promise.all(places.map((place) => canBind(place.address, place.port)))).every(Boolean)) return places
+  }
+  throw new Error("no free port was found")
+}
+
+/** The methods are those of EmbeddedCluster. REQUIRES: each is called inside an event of the pacer, and one at a time. */
+export class EmbeddedNodes {
+  readonly pacer: Pacer
+  readonly #bed: SimulatedTestbed
+  readonly #places: readonly Place[]
+
+  constructor(places: readonly Place[], hasActivity: boolean) {
+    this.#places = places
+    const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
+    this.#bed = new SimulatedTestbed({
+      seed: randomInt(2 ** 47), nodes: places.length, metadataLagMs: 0,
+      warned: () => undefined, onError: (line) => process.stderr.write(`belvedere: ${line}\n`),
+      simulation: { conditions: { delayMinMs: LATENCY_MS, delayMaxMs: LATENCY_MS, dropRate: 0, duplicateRate: 0 } },
+      configure: (node) => {
+        const { address, port } = places[node - 1] as Place
+        return {
+          clusterName: "Test Cluster", rack: "rack1", address, broadcastAddress: address, nativePort: port, listenPort: port + 100,
+          userDefinedFunctions: DEFAULT_SCRIPT_LIMITS, activityLogSize: hasActivity ? MAX_ACTIVITY : 0,
+        }
+      },
+      ports: (ports, { clock, disk }) => {
+        clock.skewMicros = skewMicros
+        disk.readLatencyMs = disk.syncLatencyMs = [LATENCY_MS, LATENCY_MS]
+        const listener = new PacedListener((fn) => this.pacer.inject(fn, clock))
+        clock.onKill = () => void listener.stop()
+        return { ...ports, listener }
+      },
+    })
+    const { scheduler } = this.#bed.cluster.simulation
+    scheduler.afterEvent = null
+    this.pacer = new Pacer(scheduler, () => this.#bed.advancedMs)
+  }
+
+  async begin(): Promise<readonly Place[]> {
+    await this.#bed.begin()
+    return this.#places
+  }
+
+  async execute(script: string): Promise<void> {
+    const { statements, rest } = splitStatements(script)
+    const awake = this.#bed.machines.find(({ name, isPaused }) => !isPaused && this.#bed.isRunning(name))
+    if (awake === undefined) throw new Error("no node runs")
+    const client = new SimulatedClient(this.#bed.partsOf(awake.name).handler)
+    for (const text of rest === "" ? statements : [...statements, rest]) await client.query(text)
+  }
+
+  async fault(words: string): Promise<void> {
+    await this.#bed.faults.add(splitWords(words))
+  }
+
+  async command(verb: NodeVerb, name: string): Promise<void> {
+    await this.#bed.command(verb, name)
+    if (verb === "start" || verb === "resume") await this.#untilWholeIfUnbroken()
+    if (verb !== "kill") return
+    const { node } = named(this.#bed.machines, name)
+    await eventually(this.#bed.time, async () => {
+      const isMissed = this.#bed.cluster.running.every((other) => other.process.clock.isPaused || !other.liveness.isAlive(node))
+      if (!isMissed) throw new Error(`${name} is still taken for up`)
+    })
+  }
+
+  async heal(): Promise<void> {
+    await this.#bed.heal()
+    await this.#bed.untilWhole()
+  }
+
+  async reset(dropsSchema: boolean): Promise<void> {
+    const bed = this.#bed
+    await bed.heal()
+    await bed.begin()
+    const system = new Set(systemKeyspaces().map(({ name }) => name))
+    for (const { name, tables } of bed.partsOf("node1").metadata.current().schema.keyspaces.values()) {
+      if (system.has(name)) continue
+      const truncations = [...tables.values()].filter(({ kind }) => kind === "table").map((table) => `TRUNCATE "${name}"."${table.name}"`)
+      await this.execute(dropsSchema ? `DROP KEYSPACE "${name}"` : truncations.join(";"))
+    }
+    for (const { executor: { activity } } of bed.cluster.running) {
+      const { capacity } = activity
+      activity.resize(0)
+      activity.resize(capacity)
+    }
+  }
+
+  async activity(): Promise<Activity[]> {
+    const { machines, cluster } = this.#bed
+    const nameAt = (address: string): string => {
+      const [only, other] = machines.filter((machine) => machine.address === address)
+      return only === undefined || other !== undefined ? address : only.name
+    }
+    return cluster.running.flatMap(({ executor }) => executor.activity.entries((node) => `node${node}`))
+      .map((entry) => ({ ...entry, hinted: entry.hinted.map(nameAt) })).toSorted((a, b) => a.startedAtMicros - b.startedAtMicros)
+  }
+
+  async #untilWholeIfUnbroken(): Promise<void> {
+    const { faults, machines } = this.#bed
+    const isBroken = faults.list.some(({ fault }) => fault.kind !== "advance") || machines.some(({ isPaused }) => isPaused)
+    if (!isBroken) await this.#bed.untilWhole()
+  }
+}

@@ -1,0 +1,35 @@
+// Real client sockets of a simulated process. What comes from them waits while the process is paused, and is lost once it is dead.
+import type { ByteConnection, ByteHandlers, ByteListener } from "../../runtime/byte-listener.ts"
+import { RealByteListener } from "../../runtime/real/real-byte-listener.ts"
+
+export class PacedListener implements ByteListener {
+  readonly #real = new RealByteListener()
+  readonly #inject: (fn: () => void) => void
+
+  /** `inject`: makes an event of the process. */
+  constructor(inject: (fn: () => void) => void) {
+    this.#inject = inject
+  }
+
+  listen(address: string, port: number, accept: (connection: ByteConnection) => ByteHandlers): Promise<{ port: number }> {
+    return this.#paced(this.#real.listen(address, port, (connection) => {
+      const handlers = accept(connection)
+      return {
+        data: (bytes) => {
+          const own = Buffer.from(bytes)
+          this.#inject(() => handlers.data(own))
+        },
+        drain: () => this.#inject(() => handlers.drain()),
+        close: () => this.#inject(() => handlers.close()),
+      }
+    }))
+  }
+
+  stop(): Promise<void> {
+    return this.#paced(this.#real.stop())
+  }
+
+  #paced<T>(work: Promise<T>): Promise<T> {
+    return work.finally(() => new Promise<void>((resolve) => this.#inject(resolve)))
+  }
+}

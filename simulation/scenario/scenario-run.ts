@@ -1,0 +1,215 @@
+// Does the steps of a scenario on a testbed, one after the other. Clients of workloads run beside them from `load` to `check`.
+import { CONSISTENCY } from "../../cql/errors.ts"
+import type { Random } from "../../runtime/random.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { checkConvergence, refuseAny } from "../checkers/convergence.ts"
+import { rowDifferences } from "../checkers/same-rows.ts"
+import type { AnswerText } from "../client/answer-text.ts"
+import { RoamingSession, answerLine } from "../client/session.ts"
+import type { Environment } from "../environment.ts"
+import { type Testbed, eventually, sleep } from "../testbeds/testbed.ts"
+import { findWorkload } from "../workloads/find-workload.ts"
+import type { Workload } from "../workloads/workload.ts"
+import { History, type HistoryEntry } from "./history.ts"
+import type { Action, Scenario, Statement, Step } from "./parse-scenario.ts"
+
+/** Of a client between two steps. */
+const MAX_PAUSE_MS = 200
+/** One step in so many goes to a node chosen anew, so that nodes that come back get clients again. */
+const STEPS_PER_CONNECTION = 20
+/** After the last fault every workload must do so many steps of known outcome. */
+const STEPS_AFTERWARDS = 5
+
+export interface RunResult {
+  /** Null: all held. `step`: at which it was found; null: before the first. */
+  readonly failure: { readonly message: string; readonly step: Step | null } | null
+  readonly history: readonly HistoryEntry[]
+}
+
+type Makers = ReadonlyMap<string, () => Workload>
+
+/** Loads the scenario's workloads, which takes real time and so cannot wait until a simulation runs. Throws an Error for the user. */
+export async function workloadsOf({ steps }: Scenario): Promise<Makers> {
+  const names = steps.flatMap(({ action }) => (action.kind === "load" ? action.workloads : []))
+  return new Map(await Promise.all(names.map(async (name) => [name, await findWorkload(name)] as const)))
+}
+
+export class ScenarioRun {
+  readonly history: History
+  readonly #bed: Testbed
+  readonly #environment: Environment
+  readonly #makers: Makers
+  readonly #random: Random
+  readonly #workloads = new Map<string, Workload>()
+  readonly #sessions = new Set<RoamingSession>()
+  /** Workloads whose clients go on, and what waits for all clients. */
+  readonly #loading = new Set<Workload>()
+  #clients: Promise<void>[] = []
+  #clientCount = 0
+  #step: Step | null = null
+  #failure: RunResult["failure"] = null
+
+  constructor(bed: Testbed, environment: Environment, makers: Makers) {
+    this.#bed = bed
+    this.#environment = environment
+    this.#makers = makers
+    this.#random = new SimulatedRandom(`scenario ${environment.seed}`)
+    this.history = new History(() => bed.time.nowMs())
+  }
+
+  get result(): RunResult {
+    return { failure: this.#failure, history: this.history.entries }
+  }
+
+  /** The first failure counts. No further step begins. */
+  fail(error: unknown): void {
+    this.#failure ??= { message: error instanceof Error ? error.message : String(error), step: this.#step }
+    this.#loading.clear()
+  }
+
+  /** Never rejects: see `result`. */
+  async run(steps: readonly Step[]): Promise<void> {
+    try {
+      await this.#bed.begin()
+      await this.#make(`CREATE KEYSPACE ks WITH replication = ${this.#environment.replicationText}`)
+      // Nodes that start together are ready before each has heard from all others.
+      for (const node of this.#bed.names) await eventually(this.#bed.time, () => this.#seesAll(node))
+      for (const step of steps) {
+        if (this.#failure !== null) break
+        this.#step = step
+        if (!["statement", "eventually", "repeat", "wait"].includes(step.action.kind)) this.history.note("scenario", step.text)
+        await this.#do(step.action)
+      }
+    } catch (error) {
+      this.fail(error)
+    }
+    for (const session of this.#sessions) session.end()
+  }
+
+  async #do(action: Action): Promise<void> {
+    const bed = this.#bed
+    switch (action.kind) {
+      case "statement":
+        return this.#expect(action.statement, action.expected)
+      case "eventually":
+        return eventually(bed.time, () => this.#do(action.action))
+      case "repeat":
+        for (const each of action.actions) await this.#do(each)
+        return
+      case "nodes":
+        for (const verb of action.verbs) await Promise.all(action.nodes.map((node) => bed.command(verb, node)))
+        return
+      case "nodetool":
+        return void (await Promise.all(action.nodes.map((node) => bed.operate(node, action.verb, []))))
+      case "fault":
+        return void (await bed.faults.add(action.words))
+      case "wait":
+        return sleep(bed.time, action.ms)
+      case "load":
+        return this.#load(action.workloads)
+      case "add":
+      case "heal":
+        return bed[action.kind]()
+      case "check":
+        return this.#check()
+    }
+  }
+
+  async #seesAll(node: string): Promise<void> {
+    const { members } = (await this.#bed.operate(node, "status", [])) as { members: { isUp: boolean }[] }
+    if (members.filter(({ isUp }) => isUp).length < this.#bed.names.length) throw new Error(`${node} takes another node for down`)
+  }
+
+  #make(text: string): Promise<void> {
+    return this.#expect({ node: null, consistency: CONSISTENCY.quorum, text }, null)
+  }
+
+  async #expect(statement: Statement, expected: string | Statement | null): Promise<void> {
+    const answer = await this.#ask(statement)
+    const line = answerLine(answer)
+    if (typeof expected === "string") {
+      const isMet = /^error\b/.test(expected) ? line.startsWith(expected) : line === expected
+      if (!isMet) throw new Error(`expected ${expected}\n  but got ${line}`)
+      return
+    }
+    if (answer.kind === "error") throw new Error(line)
+    if (expected === null) return
+    const other = await this.#ask(expected)
+    if (other.kind === "error") throw new Error(answerLine(other))
+    const rowsOf = ({ lines }: AnswerText): string[][] => lines.slice(1).map((row) => [row])
+    refuseAny("the rows are not the same", rowDifferences(rowsOf(other), rowsOf(answer)))
+  }
+
+  /** On a connection of its own: an older one may have ended with its node. */
+  async #ask({ node, consistency, text }: Statement): Promise<AnswerText> {
+    const name = node ?? this.#bed.names.find((each) => this.#bed.isRunning(each))
+    if (name === undefined || !this.#bed.isRunning(name)) throw new Error(name === undefined ? "no node runs" : `${name} does not run`)
+    const session = this.#session("scenario", this.#random, name)
+    try {
+      return await session.exchange(text, consistency)
+    } finally {
+      session.end()
+      this.#sessions.delete(session)
+    }
+  }
+
+  #session(actor: string, random: Random, node?: string): RoamingSession {
+    const session = new RoamingSession(this.#bed, random, { history: this.history, actor, ...(node === undefined ? {} : { node }) })
+    this.#sessions.add(session)
+    return session
+  }
+
+  async #load(names: readonly string[]): Promise<void> {
+    const workloads = new Set<Workload>()
+    for (const name of names) workloads.add(this.#workloads.get(name) ?? (await this.#setUp(name)))
+    this.#bed.setRough?.(true)
+    for (const workload of workloads) {
+      if (this.#loading.has(workload) || this.#failure !== null) continue
+      this.#loading.add(workload)
+      for (let index = 0; index < workload.clients; index++) {
+        this.#clients.push(this.#runClient(workload, index).catch((error: unknown) => this.fail(error)))
+      }
+    }
+  }
+
+  async #setUp(name: string): Promise<Workload> {
+    const workload = (this.#makers.get(name) as () => Workload)()
+    this.#workloads.set(name, workload)
+    for (const text of workload.schema) await this.#make(text)
+    await workload.renew?.(this.#session("scenario", this.#random))
+    return workload
+  }
+
+  async #runClient(workload: Workload, index: number): Promise<void> {
+    const random = this.#random.child(`client ${this.#clientCount++}`)
+    const session = this.#session(`${workload.name} ${index + 1}`, random)
+    while (this.#loading.has(workload)) {
+      await workload.step(index, session, random)
+      if (random.below(STEPS_PER_CONNECTION) === 0) session.disconnect()
+      // Half of the steps follow at once, so that requests meet.
+      await sleep(this.#bed.time, random.below(2) * random.below(MAX_PAUSE_MS))
+    }
+    session.end()
+  }
+
+  async #check(): Promise<void> {
+    const bed = this.#bed
+    bed.setRough?.(false)
+    await bed.heal()
+    await Promise.all(bed.names.map((node) => bed.command("start", node)))
+    for (const node of bed.names) await eventually(bed.time, () => this.#seesAll(node))
+    await Promise.all([...this.#loading].map((workload) => this.#goesOn(workload)))
+    this.#loading.clear()
+    await Promise.all(this.#clients)
+    this.#clients = []
+    const sessions = new Map(bed.names.map((node) => [node, this.#session("check", this.#random, node)]))
+    for (const workload of this.#workloads.values()) if (this.#failure === null) await checkConvergence(bed.time, workload, sessions)
+  }
+
+  #goesOn(workload: Workload): Promise<void> {
+    const wanted = workload.steps - workload.unknown + STEPS_AFTERWARDS
+    return eventually(this.#bed.time, async () => {
+      if (this.#failure === null && workload.steps - workload.unknown < wanted) throw new Error(`${workload.name}: does not go on after the last fault`)
+    })
+  }
+}

@@ -1,0 +1,43 @@
+import { expect, test } from "vitest"
+import { forSeeds } from "../../cluster-tests/simulated/seeds.ts"
+import { drawScenario } from "./draw-scenario.ts"
+import { parseScenario } from "./parse-scenario.ts"
+import { type SimulationResult, simulate } from "./simulate.ts"
+import { htmlTimeLine, textTimeLine } from "./time-line.ts"
+
+const run = (text: string, seed = 1): Promise<SimulationResult> => simulate(parseScenario(text), seed)
+const ONE_ROW = "cluster nodes=1\nCREATE TABLE ks.t (k text PRIMARY KEY)\nINSERT INTO ks.t (k)\n  VALUES ('<b> => c')\n"
+
+forSeeds("a drawn scenario holds", "simulation/scenario/simulate.test.ts", 1, async (seed) => {
+  expect((await run(drawScenario(seed), seed)).failure).toBeNull()
+})
+
+test("a seed gives the same run again, with a node that joins, one that leaves and a disk that fails", async () => {
+  const text = "cluster nodes=2 copies=2\nload sets\nadd\nremove node1\ndisk-error node2\nwait 200ms\nkill node2\ncheck"
+  const first = await run(text)
+  expect(first.failure).toBeNull()
+  expect(await run(text)).toEqual(first)
+})
+
+test.each([
+  ["SELECT k FROM ks.t => nothing", "but got '<b> => c'"],
+  ["SELECT k FROM ks.t => error", "expected error"],
+  ["eventually SELECT k FROM ks.u", "error invalid"],
+  ["SELECT k FROM ks.t => ONE SELECT k FROM ks.t WHERE k = 'a'", "ghost row"],
+])("what does not hold fails at its line: %s", async (line, message) => {
+  expect((await run(ONE_ROW + line)).failure).toMatchObject({ message: expect.stringContaining(message), step: { line: 5 } })
+})
+
+test("time lines show statements and faults, and values are no markup", async () => {
+  const result = await run(`${ONE_ROW}reply --error Overloaded\nSELECT k FROM ks.t => error overloaded`)
+  expect(textTimeLine(result.history)).toMatch(/== reply --error Overloaded\n.* node1 QUORUM SELECT k FROM ks.t => error overloaded/)
+  expect(htmlTimeLine("<b>", ONE_ROW, result)).not.toContain("<b>")
+})
+
+test.each([
+  ["", "there is no step"], ["cluster nodes=0", "from 1 to 50"], ["heal\nkill node4", "line 2: expected one of"],
+  ["load sets", "no `check` follows"], ["wait soon", "expected a time"], ["select 1", "unknown step"], ["drop all", "expected a share"],
+  ["repeat many SELECT 1", "expected a count"], ["SELECT 1 =>", "expected an answer"], ["heal\ncluster nodes=2", "stands first"],
+])("a mistake is told before anything runs: %j", (text, message) => {
+  expect(() => parseScenario(text)).toThrow(message)
+})

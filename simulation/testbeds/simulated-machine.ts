@@ -1,0 +1,97 @@
+// Where the faults of `belvedere fault` strike a simulated node: what node/faults/fault-switch.ts is to a process.
+import type { NodeConfig } from "../../node/config.ts"
+import type { FaultyNode } from "../../node/faults/cluster-faults.ts"
+import { NO_FAULTS, type NodeFaults } from "../../node/faults/node-faults.ts"
+import { ReplyFaults } from "../../node/faults/reply-faults.ts"
+import type { NodePorts } from "../../node/ports.ts"
+import { FaultyDisk } from "../../runtime/real/faulty-disk.ts"
+import { NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
+import type { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
+import type { SimulatedHub } from "../../runtime/simulated/simulated-network.ts"
+
+export interface MachineWorld {
+  readonly hub: SimulatedHub
+  readonly machines: readonly SimulatedMachine[]
+  /** See ClusterFaults.claim. */
+  claim(id: number): boolean
+  /** So much time has been skipped in all. */
+  advanced(ms: number): void
+}
+
+export class SimulatedMachine implements FaultyNode {
+  readonly node: number
+  readonly name: string
+  readonly address: string
+  readonly listenPort: number
+  readonly nativePort: number
+  readonly adminPort = 0
+  readonly takesFaults = true
+  /** Its disk has refused something on purpose, so errors in its log are no surprise. */
+  hadDiskFault = false
+  readonly #world: MachineWorld
+  #faults: NodeFaults = NO_FAULTS
+  #clock: SimulatedClock | null = null
+  #disk: FaultyDisk | null = null
+  #replies: ReplyFaults | null = null
+
+  constructor(node: number, config: NodeConfig, world: MachineWorld) {
+    this.node = node
+    this.name = `node${node}`
+    this.address = config.address
+    this.listenPort = config.listenPort
+    this.nativePort = config.nativePort
+    this.#world = world
+  }
+
+  get place(): string {
+    return `${this.address}:${this.listenPort}`
+  }
+  get isPaused(): boolean {
+    return this.#clock !== null && this.#clock.isAlive && this.#clock.isPaused
+  }
+  pause(): void {
+    if (this.#clock !== null) this.#clock.isPaused = true
+  }
+  resume(): void {
+    if (this.#clock !== null) this.#clock.isPaused = false
+  }
+
+  /** The ports of a new process, which begins with the faults that there are. */
+  faultyPorts(ports: NodePorts, clock: SimulatedClock): NodePorts {
+    this.#clock = clock
+    clock.skewMicros += Math.round(this.#faults.clock.wallMs * 1000)
+    this.#disk = new FaultyDisk(ports.disk, (delayMs, fn) => clock.after(delayMs, fn))
+    this.#disk.set(this.#faults.disk)
+    return {
+      ...ports, disk: this.#disk,
+      faultyHandler: (parts) => {
+        this.#replies = new ReplyFaults({ ...parts, claim: (id) => Promise.resolve(this.#world.claim(id)) })
+        this.#replies.set(this.#faults.replies)
+        return this.#replies
+      },
+    }
+  }
+
+  take(faults: NodeFaults): void {
+    if (this.#clock !== null) this.#clock.skewMicros += Math.round((faults.clock.wallMs - this.#faults.clock.wallMs) * 1000)
+    this.#faults = faults
+    this.hadDiskFault ||= faults.disk.some(({ code }) => code !== null)
+    this.#disk?.set(faults.disk)
+    this.#replies?.set(faults.replies)
+    this.#world.advanced(faults.clock.advancedMs)
+    for (const peer of this.#world.machines) if (peer !== this) this.#strikeLink(peer)
+  }
+
+  /** Only the way out: the peer is told of the way back. */
+  #strikeLink({ node, place }: SimulatedMachine): void {
+    const { hub } = this.#world
+    const fault = this.#faults.links[place]
+    const { losesSent, delayMs, jitterMs, dropShare } = fault ?? NO_LINK_FAULT
+    if (hub.pair(this.node, node).isCut !== losesSent) hub.cutOneWay(this.node, node, losesSent)
+    const { delayMinMs, delayMaxMs, dropRate, duplicateRate } = hub.conditions
+    hub.setConditions(this.node, node, fault === undefined ? null : {
+      delayMinMs: delayMinMs + Math.max(0, delayMs - jitterMs), delayMaxMs: delayMaxMs + delayMs + jitterMs,
+      dropRate: 1 - (1 - dropRate) * (1 - dropShare), duplicateRate,
+    })
+  }
+}

@@ -1,0 +1,191 @@
+// A simulated cluster as a testbed. Nothing here lets simulated time pass: somebody else runs the scheduler meanwhile, as fast as it
+// goes (scenario/simulate.ts) or in step with the real clock (embedded/pacer.ts).
+import type { NodeConfig } from "../../node/config.ts"
+import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
+import type { Parameters } from "../../node/nodetool/ask.ts"
+import { operationParts } from "../../node/operation-parts.ts"
+import { type Answer, OPERATIONS } from "../../node/operations.ts"
+import type { NodePorts } from "../../node/ports.ts"
+import { stopNode } from "../../node/start-node.ts"
+import type { NodeParts } from "../../node/wire-node.ts"
+import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
+import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as flush } from "../../storage/jobs/flush.ts"
+import { run as ingest } from "../../storage/jobs/ingest.ts"
+import { run as verify } from "../../storage/jobs/verify.ts"
+import { CqlClient } from "../client/cql-client.ts"
+import type { SocketClient } from "../client/socket-client.ts"
+import { type ClusterOptions, SimulatedCluster } from "../cluster.ts"
+import { configOf } from "../simulated-node.ts"
+import { type MachineWorld, SimulatedMachine } from "./simulated-machine.ts"
+import { type NodeVerb, PATIENCE_MS, type Testbed, type Time, endFaults, leaveRing, named, sleep } from "./testbed.ts"
+
+export class SimulatedTestbed implements Testbed {
+  readonly cluster: SimulatedCluster
+  readonly machines: SimulatedMachine[] = []
+  readonly faults = new ClusterFaults(this.machines)
+  readonly time: Time
+  readonly #options: ClusterOptions
+  readonly #world: MachineWorld
+  readonly #replacing = new Set<number>()
+  #advancedMs = 0
+  #lastNode = 0
+
+  /** What a node logs as an error fails the run, unless `options.onError` takes it or a disk was told to fail. */
+  constructor(options: ClusterOptions) {
+    this.#options = options
+    this.cluster = new SimulatedCluster({
+      onError: (line) => {
+        if (!this.machines.some(({ hadDiskFault }) => hadDiskFault)) throw new Error(`a node logs an error: ${line}`)
+      },
+      ...options, simulation: { ...options.simulation, bodies: { flush, ingest, compact, verify } },
+      configure: (node) => this.#configOf(node), ports: (ports, process) => this.#portsOf(ports, process),
+    })
+    const { clock, hub, scheduler } = this.cluster.simulation
+    this.time = { nowMs: () => clock.monotonicMs() - this.#advancedMs, after: (delayMs, fn) => this.#after(delayMs, fn) }
+    this.#world = {
+      hub, machines: this.machines, claim: (id) => this.faults.claim(id),
+      advanced: (ms) => {
+        scheduler.jump((ms - this.#advancedMs) * 1000)
+        this.#advancedMs = ms
+      },
+    }
+    for (let left = options.nodes; left > 0; left--) this.#layOut()
+  }
+
+  get names(): readonly string[] {
+    return this.machines.map(({ name }) => name)
+  }
+  /** By `clock advance`, in all. */
+  get advancedMs(): number {
+    return this.#advancedMs
+  }
+
+  async begin(): Promise<void> {
+    await Promise.all(this.machines.map(({ node }) => this.#start(node)))
+    await this.untilWhole()
+  }
+
+  /** Resolves when all that run take each other for up and know the same schema. */
+  async untilWhole(): Promise<void> {
+    const deadlineMs = this.time.nowMs() + PATIENCE_MS
+    while (!this.cluster.isWhole) {
+      if (this.time.nowMs() > deadlineMs) throw new Error("the nodes do not find each other")
+      await sleep(this.time, 2)
+    }
+  }
+
+  isRunning(name: string): boolean {
+    return this.cluster.isRunning(named(this.machines, name).node)
+  }
+  /** Throws when the node does not run. */
+  partsOf(name: string): NodeParts {
+    return this.cluster.node(named(this.machines, name).node).parts
+  }
+
+  async connect(name: string): Promise<SocketClient> {
+    const { address, nativePort } = named(this.machines, name)
+    const client: CqlClient = new CqlClient((bytes) => connection.write(bytes))
+    const connection = this.cluster.simulation.clients.connect(address, nativePort, {
+      data: (bytes) => client.received(bytes), drain: () => undefined, close: () => client.closed(),
+    })
+    await client.start()
+    return { client, end: () => connection.destroy() }
+  }
+
+  async command(verb: NodeVerb, name: string): Promise<void> {
+    const machine = named(this.machines, name)
+    const { node } = machine
+    const { cluster } = this
+    switch (verb) {
+      case "start":
+        return this.#start(node)
+      case "stop":
+        machine.resume()
+        if (cluster.isRunning(node)) await stopNode(cluster.node(node).parts)
+        return cluster.kill(node)
+      case "kill":
+        return cluster.kill(node)
+      case "power-loss":
+        return cluster.powerLoss(node)
+      case "pause":
+      case "resume":
+        return machine[verb]()
+      case "replace":
+        cluster.kill(node)
+        cluster.simulation.disk(node).removeTree(this.#configOf(node).dataDirectory)
+        this.#replacing.add(node)
+        return this.#start(node)
+      case "remove":
+        await leaveRing(this, name, machine.place)
+        this.machines.splice(this.machines.indexOf(machine), 1)
+        return cluster.kill(node)
+      case "disconnect":
+      case "blackhole":
+        await this.faults.add(["partition", name])
+    }
+  }
+
+  async add(): Promise<void> {
+    const node = this.#layOut()
+    await this.faults.tellAll()
+    await this.#start(node)
+  }
+
+  async operate(name: string, verb: string, parameters: Parameters): Promise<Answer> {
+    const operation = OPERATIONS[verb]
+    if (operation === undefined) throw new Error(`there is no operation ${verb}`)
+    return operation(operationParts(this.partsOf(name)), new URLSearchParams(parameters as [string, string][]))
+  }
+
+  heal(): Promise<void> {
+    for (const machine of this.machines) machine.resume()
+    return endFaults(this.faults)
+  }
+
+  /** Time that is skipped passes for the nodes only, as with processes. */
+  #after(delayMs: number, fn: () => void): () => void {
+    const { clock } = this.cluster.simulation
+    const dueMs = this.time.nowMs() + delayMs
+    const fire = (): void => {
+      const leftMs = dueMs - this.time.nowMs()
+      if (leftMs > 1) timer = clock.after(leftMs, fire)
+      else fn()
+    }
+    let timer = clock.after(delayMs, fire)
+    return () => clock.cancel(timer)
+  }
+
+  #layOut(): number {
+    const node = ++this.#lastNode
+    this.machines.push(new SimulatedMachine(node, this.#configOf(node), this.#world))
+    return node
+  }
+
+  async #start(node: number): Promise<void> {
+    if (this.cluster.isRunning(node)) return
+    const late = Promise.withResolvers<never>()
+    const cancel = this.time.after(PATIENCE_MS, () => late.reject(new Error(`node${node} does not become ready`)))
+    try {
+      await Promise.race([this.cluster.startNode(node), late.promise])
+    } catch (error) {
+      this.cluster.kill(node)
+      throw error
+    } finally {
+      cancel()
+    }
+  }
+
+  #configOf(node: number): NodeConfig {
+    const seeds = this.machines.map(({ place }) => place)
+    const config = { ...configOf(node), hasViewExtensions: true, seeds, ...this.#options.configure?.(node) }
+    if (!this.#replacing.has(node)) return config
+    return { ...config, begin: false, wishedNumber: 0, replace: `${config.address}:${config.listenPort}` }
+  }
+
+  #portsOf(ports: NodePorts, process: SimulatedProcess): NodePorts {
+    const { node, clock } = process
+    const faulty = named(this.machines, `node${node}`).faultyPorts(this.#options.ports?.(ports, process) ?? ports, clock)
+    return { ...faulty, exit: () => this.cluster.kill(node) }
+  }
+}

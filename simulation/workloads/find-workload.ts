@@ -1,0 +1,58 @@
+// Workloads by name, and users' own by the path of their module.
+import { basename, resolve } from "node:path"
+import { pathToFileURL } from "node:url"
+import { StatementError } from "../client/driver-client.ts"
+import type { Client, UserWorkload } from "../public-types.ts"
+import { Bank } from "./bank.ts"
+import { Batches } from "./batches.ts"
+import { Counters } from "./counters.ts"
+import { Increments } from "./increments.ts"
+import { Registers } from "./registers.ts"
+import { Sets } from "./sets.ts"
+import { Truncations } from "./truncations.ts"
+import { Views } from "./views.ts"
+import type { Workload } from "./workload.ts"
+
+export const WORKLOADS: ReadonlyMap<string, () => Workload> = new Map<string, () => Workload>([
+  ["registers", () => new Registers(true)],
+  ["sets", () => new Sets()],
+  ["bank", () => new Bank()],
+  ["batches", () => new Batches()],
+  ["counters", () => new Counters()],
+  ["conditional-updates", () => new Increments()],
+  ["views", () => new Views()],
+  ["truncations", () => new Truncations()],
+])
+
+/** What makes the workload anew. A path counts from the working directory. Throws an Error for the user. */
+export async function findWorkload(name: string): Promise<() => Workload> {
+  const known = WORKLOADS.get(name)
+  if (known !== undefined) return known
+  if (!/\.[cm]?[jt]s$/.test(name)) throw new Error(`there is no workload ${name}; there are ${[...WORKLOADS.keys()].join(", ")}, or name a module`)
+  const { workload } = (await import(pathToFileURL(resolve(name)).href)) as { workload?: () => UserWorkload }
+  if (typeof workload !== "function") throw new Error(`${name} does not export a function \`workload\``)
+  const { schema, step, check, clients = 1 }: Partial<UserWorkload> = workload() ?? {}
+  if (!Array.isArray(schema) || typeof step !== "function" || typeof check !== "function" || !(Number.isInteger(clients) && clients > 0)) {
+    throw new Error(`workload() of ${name} must return { schema: [statements], step(), check() }, and at least one client`)
+  }
+  return () => adapted(basename(name).replace(/\.\w+$/, ""), workload())
+}
+
+function adapted(name: string, user: UserWorkload): Workload {
+  const workload: Workload & { steps: number; unknown: number } = {
+    name, clients: user.clients ?? 3, schema: user.schema, steps: 0, unknown: 0,
+    async step(index, { client }, random) {
+      try {
+        await user.step({ client: client as Client, index, random })
+      } catch (error) {
+        if (!(error instanceof StatementError) || error.outcome === "invalid") throw error
+        if (error.outcome === "unknown") workload.unknown++
+      }
+      workload.steps++
+    },
+    reads: () => [],
+    judge: () => ({ wrong: [], unfinished: [] }),
+    check: ({ client }) => user.check(client as Client),
+  }
+  return workload
+}

@@ -1,0 +1,11 @@
+import { defineConfig } from "vitest/config"
+import { chosenBug, planted } from "./cluster-tests/planted/planted-bug.ts"
+import { STORE_BUGS } from "./cluster-tests/planted/store-bugs.ts"
+import { VIEW_FLAWS } from "./cluster-tests/planted/view-flaws.ts"
+
+// `PLANTED_BUG=name vitest run --config vitest.planted.config.ts FILE`: tests on a program with that bug, up to the first that fails.
+const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS])
+export default defineConfig({
+  plugins: [{ name: "planted bug", enforce: "pre", transform: (source, id) => (id.endsWith(`/${bug.file}`) ? planted(bug, source) : null) }],
+  test: { pool: "forks", maxWorkers: 1, bail: 1, testTimeout: 300_000, hookTimeout: 300_000 },
+})
