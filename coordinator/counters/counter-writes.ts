@@ -143,7 +143,9 @@ export class CounterWrites {
         const written: Completion = {
           done: (error) => {
             const again = error === null ? this.#voided(mutation, resolved.readAt) : null
-            if (again === null) completion.done(error)
+            // Replicas went down while this node added. Unavailable would say that nothing was added, and drivers would add again.
+            if (error instanceof UnavailableError) completion.done(new WriteTimeoutError(consistency, 0, error.required, "COUNTER"))
+            else if (again === null) completion.done(error)
             else tracing.run(trace, () => this.#lead(keyspace, again, consistency, completion, isLate))
           },
         }

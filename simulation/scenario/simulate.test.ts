@@ -19,6 +19,11 @@ test("a seed gives the same run again, with a node that joins, one that leaves a
   expect(await run(text)).toEqual(first)
 })
 
+test("a counter update that loses its quorum while the leader syncs is not told as unavailable", async () => {
+  const text = "cluster nodes=2 copies=2 sync=batch\nload counters\ndisk-slow node1 500ms\nwait 300ms\nkill node2\nwait 2s\ncheck"
+  expect((await run(text)).failure).toBeNull()
+})
+
 test.each([
   ["SELECT k FROM ks.t => nothing", "but got '<b> => c'"],
   ["SELECT k FROM ks.t => error", "expected error"],
