@@ -2,7 +2,6 @@
 //
 // Law L8: two invisible entries never merge into a visible one, and entries with the same live part merge to that part. So where
 // replicas have equal fingerprints, the figures of any of them are the figures of their merged entries.
-import { RequestError } from "../../cql/errors.ts"
 import { type Accumulator, type Sign, readCount, writeCount } from "../../cql/functions/accumulators.ts"
 import type { AggregateCall, Scope } from "../../cql/select/select-expression.ts"
 import { RowReader } from "../../cql/select/select-row-reader.ts"
@@ -148,18 +147,17 @@ export class EntryCounter {
     into.rows++
     const hash = md5Text(entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds))
     for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
-    this.#reader.partition(key)
-    this.#reader.row(bytes, at, nowSeconds)
     try {
+      this.#reader.partition(key)
+      this.#reader.row(bytes, at, nowSeconds)
       for (let index = 0; index < this.#calls.length; index++) {
         const first = this.#sameAs[index] as number
         const values = this.#arguments[first] as (Uint8Array | null)[]
         if (first === index) values[0] = this.#calls[index]?.arguments[0]?.evaluate(this.#scope) ?? null
         into.states[index]?.add(values)
       }
-    } catch (error) {
-      // A division by zero, say. It is for a reader to hear of, never for a writer.
-      if (!(error instanceof RequestError)) throw error
+    } catch {
+      // A division by zero, say. A write must not fail for it. Readers scan the group then, and meet the same error.
       into.failures++
     }
   }

@@ -36,7 +36,7 @@ export function compileSelection(table: TableSchema, statement: SelectStatement,
   const plain = statement.json || !compiler.fetched.every(isStored) ? null : plainColumns(table, statement)
   const outputs = statement.json ? [{ expression: jsonRow(named), name: "[json]" }] : named
   return {
-    plain,
+    plain: operands.length === 0 ? plain : null,
     columns: outputs.map(({ expression, name }) => columnReceiver(table, { name, type: statement.json ? nativeType("text") : expression.type })),
     operands: operands.map((operand) => compiler.compile(operand)),
     fetched: compiler.fetched,
