@@ -1,7 +1,7 @@
 // A view's descriptor in the form that deriving and merging entries work with, made once per view.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { unpackCollection } from "./types/collections.ts"
-import type { ColumnId, ComputedColumn, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
+import type { ColumnId, ComputedColumn, TableId, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
 import type { ValueComparator } from "./types/operations.ts"
 import { compareValues } from "./types/type-operations.ts"
 
@@ -91,6 +91,11 @@ function buildShape(view: TableSchema): ViewShape {
     selectedColumns: new Set(descriptor.selected.map((column) => column.view)),
     witness: descriptor.witness,
   }
+}
+
+/** The base table, and the other table of a join. */
+export function baseTablesOf({ baseTable, join }: ViewDescriptor): TableId[] {
+  return [...new Set([baseTable, join?.rightTable ?? baseTable])]
 }
 
 /** What a column of the view holds: a column of the base, or a computed key. Null: neither. Ids of key columns are their indexes. */

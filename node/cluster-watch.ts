@@ -126,8 +126,8 @@ export async function findCopies(cluster: LocalCluster, table: string, key: stri
   try {
     const found = [base.found]
     const where = base.keyColumns.map((column, index) => `${quoted(column)} = fromJson('${(base.key[index] as string).replaceAll("'", "''")}')`).join(" AND ")
-    for (const { name, keyColumns } of base.views) {
-      const { rows } = await client.execute(`SELECT ${keyColumns.map((column) => `toJson(${quoted(column)})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`)
+    for (const { name, keySelectors } of base.views) {
+      const { rows } = await client.execute(`SELECT ${keySelectors.map((each) => `toJson(${each})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`)
       const keys = new Set(rows.map((row) => JSON.stringify(row.values())))
       for (const viewKey of [...keys].slice(0, MOST_VIEW_KEYS)) {
         const values = JSON.parse(viewKey) as string[]

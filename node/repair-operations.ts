@@ -4,6 +4,7 @@ import type { KeyspaceSchema, Schema, TableSchema } from "../data/schema.ts"
 import { parseToken } from "../data/token.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
+import { baseTablesOf } from "../data/view-shape.ts"
 
 export interface RepairParts {
   schema(): Schema
@@ -39,11 +40,11 @@ function isRepairedUnasked({ name, virtual, replication, tables }: KeyspaceSchem
 function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): TableSchema[] {
   const all = [...keyspace.tables.values()]
   if (names.length === 0) return all.filter(({ kind }) => kind === "table")
-  const chosen = names.map((name) => {
+  const chosen = names.flatMap((name) => {
     const named = keyspace.tables.get(name)
-    const table = named?.view === null || named === undefined ? named : all.find(({ id }) => id === named.view?.baseTable)
-    if (table?.kind !== "table") throw new OperationError(`Unknown keyspace/cf pair (${keyspace.name}.${name})`)
-    return table
+    if (named?.kind !== "table" && named?.kind !== "view") throw new OperationError(`Unknown keyspace/cf pair (${keyspace.name}.${name})`)
+    const { view } = named
+    return view === null ? [named] : all.filter(({ id }) => baseTablesOf(view).includes(id))
   })
   return [...new Set(chosen)]
 }

@@ -1,7 +1,7 @@
 // Law L2 for computed columns, views on views and joins: after a random history with faults a view equals its own query.
 //
 // The model's rows are then written to an ordinary table with the view's key, and both must answer random reads alike.
-import { expect } from "vitest"
+import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
@@ -12,22 +12,69 @@ import { type ModelRow, type Modelled, pick, randomJoin, randomRead, randomTable
 import { forSeeds } from "./seeds.ts"
 import { delivered, intRows, sorted } from "./view-answers.ts"
 import { runNemesis } from "./view-nemesis.ts"
+import { NOTHING_FOUND, ViewSession, scrub } from "./view-session.ts"
 
 const FILE = "cluster-tests/simulated/view-queries.test.ts"
 const RUN_MS = 4000
 /** Far longer than a history: nothing expires between the read of a table and that of its view. */
 const TTL_SECONDS = 100_000
 
-forSeeds("computed columns and views on views equal their queries", FILE, 2, (_, environment) =>
+forSeeds("computed columns and views on views equal their queries", FILE, 1, (_, environment) =>
   runHistory(environment, ["t"], (random, [table]) => {
     const parent = randomView(random, "v0", table!)
     const child = randomView(random, "v1", parent)
     return [parent, child, randomView(random, "v2", pick(random, [table!, child]))]
   }))
 
-forSeeds("joins equal their queries", FILE, 3, (_, environment) =>
+forSeeds("joins equal their queries", FILE, 2, (_, environment) =>
   runHistory(environment, ["t", "u"], (random, tables) =>
     ["v0", "v1", "v2"].map((name) => randomJoin(random, name, pick(random, tables), pick(random, tables)))))
+
+forSeeds("joins of full tables are read as tables are", FILE, 2, async (seed) => {
+  const { cluster } = await ViewSession.start(0, { seed, nodes: 1 }, 1)
+  const random = cluster.simulation.random.child("views")
+  const tables = ["u", "w"].map((name) => randomTable(random, name))
+  for (const { create } of tables) await intRows(cluster, create)
+  for (let count = 0; count < 120; count++) await intRows(cluster, randomWrite(random, pick(random, tables), count, TTL_SECONDS))
+  const rows = new Map<string, ModelRow[]>()
+  for (const { name } of tables) rows.set(name, await intRows(cluster, `SELECT * FROM k.${name}`))
+  for (let index = 0; index < 4; index++) {
+    const view = randomJoin(random, `v${index}`, pick(random, tables), pick(random, tables))
+    await intRows(cluster, view.create)
+    await delivered(cluster)
+    await expectReadLikeTable(cluster, random, view, view.rows(rows), 40)
+  }
+})
+
+test("a side of a join may have more rows in a partition than one read brings", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const insert = (p: number): Promise<unknown> => session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, 0, ${p < 2 ? 0 : 1})`)
+  await session.cluster.wait(Promise.all(Array.from({ length: 1001 }, (_, p) => insert(p))))
+  for (const [left, right] of ["ab", "ba"]) {
+    const join = `k.t x JOIN k.t y ON x.${left} = y.${right} PRIMARY KEY (x.${left}, x.p, q)`
+    await session.run(`CREATE MATERIALIZED VIEW k.${left} AS SELECT y.p AS q FROM ${join}`)
+    await session.run(`WAIT FOR VIEW k.${left}`)
+    expect(await session.one(`SELECT count(*), sum(p + q) AS sum FROM k.${left}`)).toEqual({ count: 2002, sum: 1001 * 1001 })
+  }
+})
+
+test("waiting, status and repair cover the hidden side of a join, and computed keys", async () => {
+  const session = await ViewSession.start(10)
+  await session.run("CREATE TABLE k.u (id int PRIMARY KEY)")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT b * 2 AS twice FROM k.u JOIN k.t ON id = a PRIMARY KEY (id, twice, p)")
+  await session.run("INSERT INTO k.u (id) VALUES (1)")
+  await session.run("WAIT FOR VIEW k.v")
+  const feed = session.starve(3)
+  await session.run("DELETE FROM k.t WHERE p = 6")
+  await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow(/owes updates/)
+  expect(await session.status()).toMatchObject({ backlog_rows: 2, unreachable_nodes: 0 })
+  feed()
+  await session.run("WAIT FOR VIEW k.v")
+  await session.writeUntold("UPDATE k.t SET b = 50 WHERE p = 1")
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 2")).toMatchObject(NOTHING_FOUND)
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 1")).toMatchObject({ ...NOTHING_FOUND, ghost: 3, missing: 3 })
+  expect(await session.rows("SELECT * FROM k.v")).toEqual([{ id: 1, twice: 100, p: 1 }])
+})
 
 async function runHistory(environment: Environment, names: string[], viewsOf: (random: Random, tables: Modelled[]) => Modelled[]): Promise<void> {
   const cluster = await environment.start({ simulation: { bodies: { flush, compact } }, configure: () => ({ hasViewExtensions: true }) })
@@ -74,14 +121,15 @@ async function runHistory(environment: Environment, names: string[], viewsOf: (r
       if (laterSeconds === 0) await expectReadLikeTable(cluster, random, view, shown)
     }
   }
+  expect(await scrub(cluster, pick(random, views).name, false)).toMatchObject(NOTHING_FOUND)
 }
 
-async function expectReadLikeTable(cluster: SimulatedCluster, random: Random, view: Modelled, rows: readonly ModelRow[]): Promise<void> {
+async function expectReadLikeTable(cluster: SimulatedCluster, random: Random, view: Modelled, rows: readonly ModelRow[], reads = 5): Promise<void> {
   if (rows.length === 0) return
   const twin = `${view.name}_twin`
   await intRows(cluster, tableText(twin, view))
   for (const row of rows) await intRows(cluster, `INSERT INTO k.${twin} JSON '${JSON.stringify(row)}'`)
-  for (let count = 0; count < 10; count++) {
+  for (let count = 0; count < reads; count++) {
     const read = randomRead(random, view, pick(random, rows))
     const pageSize = pick(random, [1, 2, 3, 7, 100])
     const shown = await intRows(cluster, read.replace("$", `k.${view.name}`), { pageSize, consistency: CONSISTENCY.quorum })

@@ -24,7 +24,7 @@ import { mismatchIn } from "../views/scrub-finding.ts"
 import { rangesOf, scrubObstacle } from "../views/scrub-pass.ts"
 import { MAX_FINDINGS, type ScrubCounts, type WalkOrder, noCounts } from "../views/scrub-walk.ts"
 import type { Scrubber } from "../views/scrubber.ts"
-import { baseTableOf, isUnchanged } from "../views/view-state.ts"
+import { baseTableOf, isUnchanged, storedViews } from "../views/view-state.ts"
 
 const RETRY_MS = 250
 const AFTER_ERROR_MS = 1000
@@ -68,12 +68,14 @@ export interface ShareReport extends JobProgress {
 
 interface Step extends TokenRange {
   readonly of: "view" | "base"
+  readonly view: TableSchema
+  readonly base: TableSchema
 }
 
 /** What a share goes by until a definition or an owner changes. */
 interface Work {
-  readonly view: TableSchema
-  readonly base: TableSchema
+  /** The view, or both sides of a join. */
+  readonly views: readonly TableSchema[]
   readonly within: Buckets
   readonly steps: readonly Step[]
   readonly goesOn: () => boolean
@@ -133,21 +135,23 @@ export class JobShare {
     const { self, metadata, liveness } = this.#deps
     const { refresh } = this.#job
     const view = snapshot.schema.tableById(this.#job.view)
-    const base = view === null ? null : baseTableOf(snapshot, view)
-    if (view === null || base === null) return null
+    if (view === null) return null
+    const views = storedViews(snapshot, view)
+    const bases = views.flatMap((each) => baseTableOf(snapshot, each) ?? [])
     const owners = ownersOf(snapshot, view.keyspace)
     const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
     const down = owners.find(isDown)
-    this.#waitsFor = down === undefined ? scrubObstacle(snapshot, [view]) : `${snapshot.nodes.get(down)?.listenAddress} is down`
+    this.#waitsFor = down === undefined ? scrubObstacle(snapshot, views) : `${snapshot.nodes.get(down)?.listenAddress} is down`
     if (this.#waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
-    const steps = stepsOf(this.#job, self, snapshot, view.keyspace, within)
+    const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
     if (this.#place.ringEpoch !== snapshot.ringEpoch) {
       this.#place = beginning(snapshot.ringEpoch, steps)
       this.findings.clear()
     }
-    const goesOn = (): boolean => !this.#isStopped && isUnchanged(metadata.current(), base, snapshot.epoch) && !owners.some(isDown)
-    return { view, base, within, steps, goesOn }
+    const goesOn = (): boolean =>
+      !this.#isStopped && bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) && !owners.some(isDown)
+    return { views, within, steps, goesOn }
   }
 
   /** False: interrupted. */
@@ -169,10 +173,11 @@ export class JobShare {
     }
   }
 
-  async #step({ view, base, within, steps, goesOn }: Work, number: number): Promise<boolean> {
+  async #step({ within, steps, goesOn }: Work, number: number): Promise<boolean> {
     const { kind, isDryRun, concurrency, scope } = this.#job
     const { walk } = this.#deps.scrubber
     const step = steps[number] as Step
+    const { view, base } = step
     const range = restOf(step, this.#place.token ?? step.start)
     const counts = noCounts()
     const rest = (token: Token, rows: number): Promise<boolean> => {
@@ -211,9 +216,9 @@ export class JobShare {
     }
   }
 
-  async #untilReplaced({ view, goesOn }: Work): Promise<boolean> {
+  async #untilReplaced({ views, goesOn }: Work): Promise<boolean> {
     const { clock, scrubber: { entries } } = this.#deps
-    while (entries.heldOf(view.id) > 0 && goesOn()) {
+    while (views.some(({ id }) => entries.heldOf(id) > 0) && goesOn()) {
       this.#waitsFor = "entries that the base table never had are replaced two minutes after they were found"
       await clock.sleep(AFTER_ERROR_MS)
       await entries.replaceHeld()
@@ -249,11 +254,13 @@ function beginning(ringEpoch: Epoch, steps: readonly Step[]): Place {
   return { ringEpoch, left: [...steps.keys()], again: [], token: null, counts: NO_JOB_COUNTS, leastUnsettled: null, idleRounds: 0 }
 }
 
-function stepsOf({ kind, scope }: ViewJob, self: number, snapshot: Snapshot, keyspace: string, within: Buckets): Step[] {
-  if (within === 0n) return []
+function stepsOf({ kind, scope }: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
+  const { keyspace } = view
+  const base = baseTableOf(snapshot, view)
+  if (within === 0n || base === null) return []
   const steps = (of: Step["of"], ranges: readonly TokenRange[]): Step[] => {
     const wanted = scope?.of !== of ? ranges : ranges.flatMap((range) => scope.ranges.flatMap((other) => commonRange(range, other) ?? []))
-    return wanted.map((range) => ({ ...range, of }))
+    return wanted.map((range) => ({ ...range, of, view, base }))
   }
   const ofView = steps("view", rangesOf(snapshot, keyspace, (owners) => owners.includes(self)))
   if (kind === "prune") return ofView

@@ -2,6 +2,7 @@
 // (job-share.ts). Any node can be asked about any job.
 import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../cql/errors.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../cluster/cluster-metadata.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
@@ -113,6 +114,10 @@ export class ViewJobs {
     const job = await this.#known(id)
     if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
     if (job.kind === "scrub") throw new InvalidRequestError("The background scrub has no end: pause it instead")
+    const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
+    if (job.kind === "build" && (view?.join ?? view?.partOf) !== undefined) {
+      throw new InvalidRequestError("A view with JOIN cannot be deferred: pause its build, or drop the view")
+    }
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
   }
 
@@ -154,7 +159,7 @@ export class ViewJobs {
   async viewStatuses(): Promise<ReturnType<typeof viewStatus>[]> {
     const snapshot = this.#deps.metadata.current()
     const reports = await this.#reports.ask(null)
-    return allViews(snapshot).map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
+    return allViews(snapshot).filter((view) => !isHiddenView(view)).map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
   }
 
   ownReport(): NodeReport {

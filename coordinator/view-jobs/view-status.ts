@@ -4,17 +4,18 @@ import type { TableSchema } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { sumCounts } from "../cluster/view-jobs.ts"
-import { baseTableOf, buildState, isCatchingUp, refreshedAt } from "../views/view-state.ts"
+import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedViews } from "../views/view-state.ts"
 import type { Answers, NodeReport } from "./node-reports.ts"
 
 /** A row of system_views.view_status (docs/view-jobs.md). Times are milliseconds since 1970. */
 export function viewStatus(snapshot: Snapshot, view: TableSchema, answers: Answers<NodeReport>, nowMs: number): Record<string, string | number | null> {
-  const reports = [...answers.values()].flatMap((answer) => answer?.views[view.id] ?? [])
+  const stored = storedViews(snapshot, view)
+  const reports = [...answers.values()].flatMap((answer) => stored.flatMap(({ id }) => answer?.views[id] ?? []))
   const sum = (name: "rows" | "bytes" | "inLog" | "held" | "dirtyBuckets"): number => reports.reduce((all, report) => all + report[name], 0)
   const { missing, ghost, stale, hiding } = sumCounts(reports.map(({ mismatches }) => mismatches))
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
-  const silent = answers.size - reports.length
+  const silent = answers.size - reports.length / stored.length
   const oldestMs = Math.ceil(Math.max(0, ...reports.map(({ oldestAgeMs }) => oldestAgeMs)))
   const refreshed = state === "built" ? refreshedAt(snapshot, view) : null
   const isBounded = state === "built" && silent === 0 && sum("held") + sum("dirtyBuckets") === 0

@@ -5,7 +5,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
-import { buildState } from "../views/view-state.ts"
+import { buildState, storedViews } from "../views/view-state.ts"
 import type { ShareDeps } from "./job-share.ts"
 import type { Answers, NodeReport } from "./node-reports.ts"
 
@@ -18,10 +18,11 @@ export async function waitForView(
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   await metadata.reachedNewest()
-  const wait = new ViewWait(view, metadata.current())
+  const waits = storedViews(metadata.current(), view).map((each) => new ViewWait(each, metadata.current()))
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-    const missing = wait.missing(await reports(), metadata.current())
-    if (missing === null) return
+    const answers = await reports()
+    const [missing] = waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])
+    if (missing === undefined) return
     const leftMs = deadlineMs - clock.monotonicMs()
     if (leftMs < 1) throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, `Timed out waiting for ${view.keyspace}.${view.name}: ${missing}`)
     await clock.sleep(Math.min(pauseMs, leftMs))

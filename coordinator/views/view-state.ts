@@ -1,6 +1,7 @@
 // What the metadata says of a view: whether it is built, and as of when it is up to date.
 import type { Epoch, TableSchema } from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
+import { buildStatus } from "../cluster/build-status.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 
@@ -12,11 +13,17 @@ export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableS
   return view === null ? null : schema.tableById(view.baseTable)
 }
 
+/** What holds the view's entries: itself, and the hidden right side if it is a join that has one. */
+export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchema[] {
+  const right = view.view?.join === undefined ? null : schema.tableById(view.view.join.right)
+  return right?.kind === "view" ? [view, right] : [view]
+}
+
 /** A node that is joining does not count: nobody reads it. */
 export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
   if (maintenanceOf(view).isDeferred) return "deferred"
-  const builds = viewBuilds.get(view.id)
-  return [...nodes.values()].every(({ node, state }) => state === "joining" || builds?.get(node) === "SUCCESS") ? "built" : "building"
+  const isBuiltOn = (node: number): boolean => buildStatus({ viewBuilds }, view, node) === "SUCCESS"
+  return [...nodes.values()].every(({ node, state }) => state === "joining" || isBuiltOn(node)) ? "built" : "building"
 }
 
 /** When its last finished refresh began, in seconds since 1970: it is read and purged as of then. Null: it is immediate, or deferred. */

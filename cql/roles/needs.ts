@@ -7,6 +7,7 @@ import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
 import type { Needs, TableNeed } from "./need.ts"
 import { functionResource } from "./resources.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
 
 /** Drivers read these before they know anything; everybody who has logged in may. */
 const READABLE_KEYSPACES: ReadonlySet<string> = new Set(["system_schema", "system_traces", "system_virtual_schema"])
@@ -38,19 +39,17 @@ function testedColumns(statement: Statement): readonly string[] {
 function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
   switch (plan.kind) {
     case "read": {
-      const table = baseOf(plan.table, schema)
-      const isReadable = READABLE_KEYSPACES.has(table.keyspace) || (table.keyspace === "system" && READABLE_TABLES.has(table.name))
-      const join = plan.table.view?.join
-      const tables = join === undefined ? [table] : [table, schema.tableById(join.rightTable) as TableSchema]
-      return isReadable ? [] : tables.map((each) => ({ permission: "SELECT", table: each }))
+      const { keyspace, name } = plan.table
+      const isReadable = READABLE_KEYSPACES.has(keyspace) || (keyspace === "system" && READABLE_TABLES.has(name))
+      return isReadable ? [] : basesOf(plan.table, schema).map((table) => ({ permission: "SELECT", table }))
     }
-    case "viewJob": {
-      const table = baseOf(plan.view, schema)
-      const isReading = plan.action === "wait" || plan.settings.isDryRun
-      // The counts that a job is answered with tell of the rows.
-      const unmask = table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait" ? ["SELECT_MASKED" as const] : []
-      return ["SELECT" as const, ...(isReading ? [] : ["MODIFY" as const]), ...unmask].map((permission) => ({ permission, table }))
-    }
+    case "viewJob":
+      return basesOf(plan.view, schema).flatMap((table) => {
+        const isReading = plan.action === "wait" || plan.settings.isDryRun
+        // The counts that a job is answered with tell of the rows.
+        const unmask = table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait" ? ["SELECT_MASKED" as const] : []
+        return ["SELECT" as const, ...(isReading ? [] : ["MODIFY" as const]), ...unmask].map((permission) => ({ permission, table }))
+      })
     case "truncate":
       return [{ permission: "MODIFY", table: plan.table }]
     case "write":
@@ -65,9 +64,9 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
   }
 }
 
-/** A view shows what is in its table: whoever may read the one may read the other. */
-function baseOf(table: TableSchema, schema: Schema): TableSchema {
-  return (table.view === null ? null : schema.tableById(table.view.baseTable)) ?? table
+/** A view shows what is in its tables: whoever may read them may read the view. */
+function basesOf(table: TableSchema, schema: Schema): TableSchema[] {
+  return table.view === null ? [table] : baseTablesOf(table.view).map((id) => schema.tableById(id) as TableSchema)
 }
 
 function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {

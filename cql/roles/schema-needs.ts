@@ -7,6 +7,7 @@ import type { FunctionName, TypeNode } from "../language/ast-terms.ts"
 import { resolveType } from "../schema/types.ts"
 import type { SchemaNeed } from "./need.ts"
 import { ALL_KEYSPACES, allFunctionsResource, allTablesResource, functionResource, keyspaceResource, tableResource } from "./resources.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
 
 interface Site {
   readonly schema: Schema
@@ -100,7 +101,7 @@ function indexedTable(schema: Schema, keyspace: string, index: string): string |
 /** Null: there is no such view. */
 function baseTables(schema: Schema, keyspace: string, view: string): string[] | null {
   const found = schema.table(keyspace, view)?.view ?? null
-  return found === null ? null : [found.baseTable, found.join?.rightTable ?? []].flat().flatMap((id) => schema.tableById(id)?.name ?? [])
+  return found === null ? null : baseTablesOf(found).flatMap((id) => schema.tableById(id)?.name ?? [])
 }
 
 type UserFunction = FunctionDescriptor | AggregateDescriptor

@@ -1,5 +1,6 @@
 // Compiles WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW.
 import type { TableSchema } from "../../data/schema.ts"
+import { shownTable } from "../../data/shown-table.ts"
 import { FULL_RANGE, tokenBefore, tokenOf, unwrap } from "../../data/token.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { viewScope } from "../../data/view-scope.ts"
@@ -59,8 +60,13 @@ function positive(name: string, text: string, most: number): number {
 function compileScope(view: TableSchema, base: TableSchema, relations: readonly Relation[], context: CompileContext): ViewJobPlan["scope"] {
   const named = new Set(relations.flatMap((relation) => ("column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [])))
   const isKeyed = ({ partitionKey }: TableSchema): boolean => partitionKey.every(({ name }) => named.has(name))
-  const table = !isKeyed(view) && isKeyed(base) ? base : view
+  const isJoin = view.view?.join !== undefined
+  const table = isJoin ? shownTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
   const where = compileWhere(table, relations, { allowFiltering: true }, { ...context, table })
+  // The two sides have nothing else in common.
+  if (isJoin && where.clustering.length + where.filters.length + where.conditions.length > 0) {
+    throw new InvalidRequestError(`WHERE must give the partition key or a token range of ${view.name}`)
+  }
   if (where.filters.length + where.conditions.length > 0 || where.usesIndex) {
     throw new InvalidRequestError(
       `WHERE must give the partition key or a token range of ${view.name} or of ${base.name}, and may add clustering columns in their order`,
@@ -71,7 +77,7 @@ function compileScope(view: TableSchema, base: TableSchema, relations: readonly 
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
     const tokens = where.keys === null ? null : boundKeys(where.keys, range, values, table.keyForms.partition).map(tokenOf)
     const ranges = range === null ? [] : (tokens?.map((end) => ({ start: tokenBefore(end), end })) ?? unwrap(range))
-    const scope = viewScope(table === view ? "view" : "base", ranges, boundSlices(table, where.clustering, values))
+    const scope = viewScope(table === base ? "base" : "view", ranges, boundSlices(table, where.clustering, values))
     if (JSON.stringify(scope).length > MAX_SCOPE_BYTES) throw new InvalidRequestError("Too many keys for one job: give fewer, or a token range")
     return scope
   }

@@ -4,6 +4,7 @@ import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import { findTable, undefinedColumn } from "../statements/find-table.ts"
 import type { CompileContext } from "../statements/term.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
 
 /** Keyspaces that only the node itself writes. */
 const READ_ONLY_KEYSPACES: ReadonlySet<string> = new Set(["system", "system_schema"])
@@ -12,10 +13,10 @@ const READ_ONLY_KEYSPACES: ReadonlySet<string> = new Set(["system", "system_sche
 export function findWritableTable(name: TableName, context: CompileContext): TableSchema {
   const table = findTable(name, context)
   if (table.view !== null) {
-    const { baseTable, join, written, groups } = table.view
-    const bases = [baseTable, join?.rightTable ?? baseTable].map((id) => context.schema.tableById(id)?.name)
+    const { written, groups } = table.view
+    const bases = baseTablesOf(table.view).map((id) => context.schema.tableById(id)?.name)
     // Views that Cassandra could have are refused in its words.
-    const advice = written === undefined && groups === undefined ? "" : `: write to table ${[...new Set(bases)].join(" or ")}`
+    const advice = written === undefined && groups === undefined ? "" : `: write to table ${bases.join(" or ")}`
     throw new InvalidRequestError(`Cannot directly modify a materialized view${advice}`)
   }
   refuseReadOnly(table, "Modification")

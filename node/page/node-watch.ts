@@ -5,6 +5,8 @@ import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
 import type { LinkFigures } from "../../runtime/real/ws-network.ts"
 import type { NodeParts } from "../wire-node.ts"
+import { columnNode, expressionCql } from "../../cql/views/expression-tree.ts"
+import { overBase } from "../../cql/views/view-source.ts"
 
 export interface NodeWatch {
   /** Statements since the start, as this node was asked for them by clients. */
@@ -45,7 +47,8 @@ export interface KeyPlace {
   /** A JSON text for each column of the partition key. */
   readonly key: readonly string[]
   readonly keyColumns: readonly string[]
-  readonly views: readonly { readonly name: string; readonly keyColumns: readonly string[] }[]
+  /** `keySelectors`: what gives the view's partition key in a SELECT from this table. */
+  readonly views: readonly { readonly name: string; readonly keySelectors: readonly string[] }[]
 }
 
 /**
@@ -71,6 +74,8 @@ export function findKey({ metadata, ports }: NodeParts, table: string, given: re
   const replicas = snapshot.placement(keyspace, high, low).read.map((node) => snapshot.nodes.get(node)).filter((node) => node !== undefined)
   return {
     place: (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32, replicas: replicas.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`), key, keyColumns,
-    views: [...schema.views.values()].map((view) => ({ name: `${keyspace}.${view.name}`, keyColumns: view.partitionKey.map((column) => column.name) })),
+    views: [...schema.views.values()].map((view) => ({
+      name: `${keyspace}.${view.name}`, keySelectors: view.partitionKey.map((column) => expressionCql(overBase(columnNode(column.name), view, schema))),
+    })),
   }
 }
