@@ -75,6 +75,7 @@ export class CqlConnection {
   }
 
   #request(bytes: Buffer): Promise<Buffer> {
+    if (this.#socket.destroyed) return Promise.reject(new Error("the connection is closed"))
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject }
       this.#socket.write(bytes)

@@ -1,10 +1,12 @@
 // What views cost at QUORUM, in CPU time of all nodes together.
 //
-//   npm run bench -- views [--only build,write,read] [--nodes 3] [--rows 1000000] [--rounds 3] [--profile DIRECTORY] [--address A]
+//   npm run bench -- views [--only build,write,read,jobs,plain] [--nodes 3] [--rows 1000000] [--rounds 3] [--profile DIRECTORY] [--address A]
 //
 //   build   two plain views on a table of 135,000 rows
 //   write   updates that move rows between ten groups: under a plain view, and under aggregates whose figures all replicas keep
 //   read    the aggregates of one group of --rows rows: from the view, and by scanning
+//   jobs    refreshes and the background scrub of 10,000 rows; by itself, since other views would be scrubbed as well
+//   plain   reads of one row from a view and from its table
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Client, types } from "cassandra-driver"
@@ -17,6 +19,7 @@ const { all, quorum } = types.consistencies
 const AGGREGATES = "count(*), sum(amount), avg(amount), min(amount), max(amount)"
 const COLUMNS = "id text, product int, amount int"
 const BUILT_ROWS = 135_000
+const CHECKED_ROWS = 10_000
 const WRITES = 50_000
 
 class ViewsBench {
@@ -76,6 +79,39 @@ class ViewsBench {
       const [reads] = await Promise.all([runLoad({ ...timed, query, values: "", connections: 1, outstanding: 1 }), runLoad({ ...timed, ...writes })])
       return reads
     })
+  }
+
+  async plain(): Promise<void> {
+    await this.#createChecked("looked", "")
+    for (let round = 0; round <= this.#rounds; round++) {
+      for (const [what, table] of [["table", "looked"], ["view", "looked_view"]]) {
+        const query = `SELECT * FROM bench.${table} WHERE ${what === "view" ? "other" : "id"} = ?`
+        const load = (): Promise<LoadResult> => this.#load(query, `k${CHECKED_ROWS}`, this.#nodes.length === 1 ? 300_000 : 30_000, 9, 64)
+        await (round === 0 ? load() : this.#many(`read of one row of a ${what}`, load))
+      }
+    }
+  }
+
+  async jobs(): Promise<void> {
+    const run = (what: string, statement: string): Promise<unknown> => this.#once(what, () => this.#client.execute(statement))
+    await this.#createChecked("checked", "WITH refresh = 'on_demand'")
+    await run("complete refresh, nothing differs", "REFRESH MATERIALIZED VIEW bench.checked_view COMPLETE")
+    await this.#load("UPDATE bench.checked SET other = 'moved' WHERE id = ?", `k${CHECKED_ROWS}`, 100, 1, 1)
+    await run("refresh after 100 moved rows", "REFRESH MATERIALIZED VIEW bench.checked_view")
+    await this.#once("20 s without a scrub", () => sleep(20_000))
+    await this.#createViews([["scrubbed", "* FROM bench.checked PRIMARY KEY (other, id)"]])
+    const scrubs = "SELECT job_id FROM system_views.view_jobs WHERE kind = 'scrub' AND state = 'running' ALLOW FILTERING"
+    for (let left = 120; left > 0 && (await this.#client.execute(scrubs)).rows.length === 0; left--) await sleep(1000)
+    // The other nodes begin within this time.
+    await sleep(10_000)
+    await this.#once("20 s of the background scrub", () => sleep(20_000))
+  }
+
+  /** A table, and a view of it that has one row in each partition, too. */
+  async #createChecked(name: string, options: string): Promise<void> {
+    await this.#client.execute(`CREATE TABLE bench.${name} (id text PRIMARY KEY, other text, a text, b text)`)
+    await this.#load(`INSERT INTO bench.${name} (id, other, a, b) VALUES (?, ?, ?, ?)`, `s${CHECKED_ROWS},s${CHECKED_ROWS},b34,b34`, CHECKED_ROWS, 9, 32)
+    await this.#createViews([[`${name}_view`, `* FROM bench.${name} PRIMARY KEY (other, id) ${options}`]])
   }
 
   /** Each a name and what follows SELECT. Resolves when all nodes have built them. */
@@ -139,7 +175,7 @@ export async function benchViews(args: readonly string[]): Promise<void> {
     }
     await client.execute(`CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${Math.min(3, nodes.length)}}`)
     const bench = new ViewsBench(nodes, client, Number(values.rounds))
-    for (const part of ["build", "write", "read"] as const) if (values.only.split(",").includes(part)) await bench[part](Number(values.rows))
+    for (const part of ["build", "write", "read", "jobs", "plain"] as const) if (values.only.split(",").includes(part)) await bench[part](Number(values.rows))
     printTable([...Map.groupBy(bench.figures, ({ what }) => what)].map(([what, rounds]) => ({
       what, "median ms": median(rounds.map(({ ms }) => ms)), "CPU us": median(rounds.map(({ cpuUs }) => cpuUs)),
     })))

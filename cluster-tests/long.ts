@@ -82,6 +82,10 @@ const CAMPAIGNS: readonly Campaign[] = [
     environment: (first, count) => ({ REFUSAL_SWEEP: String(first), REFUSAL_SWEEPS: String(count) }),
   },
   {
+    name: "views on real nodes", file: "cluster-tests/processes/view-updates.test.ts", unit: "conflicting writes under faults", perRound: 200_000,
+    environment: (first, count) => ({ SEED: String(first), VIEW_UPDATES: String(count) }),
+  },
+  {
     name: "kill -9 under load", file: "cluster-tests/processes/kill-rounds.test.ts", unit: "rounds", perRound: 10,
     environment: (first, count) => ({ SEED: String(first), KILL_ROUNDS: String(count) }),
   },

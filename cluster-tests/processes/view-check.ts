@@ -3,10 +3,10 @@ import { type Client, types } from "cassandra-driver"
 
 export type Rows = Map<string, string>
 
-/** All rows of a query at CL ALL, keyed by `key`'s columns; values are the other columns. */
-export async function readAll(client: Client, query: string, key: readonly string[]): Promise<Rows> {
+/** All rows of a query, keyed by `key`'s columns; values are the other columns. */
+export async function readAll(client: Client, query: string, key: readonly string[], consistency = types.consistencies.all): Promise<Rows> {
   const rows: Rows = new Map()
-  const stream = client.stream(query, [], { prepare: true, consistency: types.consistencies.all, fetchSize: 5000, autoPage: true })
+  const stream = client.stream(query, [], { prepare: true, consistency, fetchSize: 5000, autoPage: true })
   for await (const record of stream as unknown as AsyncIterable<types.Row>) {
     const name = JSON.stringify(key.map((column) => String(record[column])))
     if (rows.has(name)) throw new Error(`${query}: ${name} came twice`)
@@ -39,8 +39,8 @@ export interface ViewShape {
   readonly selected: readonly string[]
 }
 
-/** Differences between the views and what they must hold, from one scan of the base, all at CL ALL. */
-export async function checkViews(client: Client, table: string, views: readonly ViewShape[]): Promise<string[]> {
+/** Differences between the views and what they must hold, from one scan of the base at CL ALL. */
+export async function checkViews(client: Client, table: string, views: readonly ViewShape[], viewLevel = types.consistencies.all): Promise<string[]> {
   const columns = [...new Set(["id", ...views.flatMap(({ column, selected }) => [column, ...selected])])]
   const expected = views.map((): Rows => new Map())
   const stream = client.stream(`SELECT ${columns.join(", ")} FROM ${table}`, [], { prepare: true, consistency: types.consistencies.all, fetchSize: 5000, autoPage: true })
@@ -53,7 +53,7 @@ export async function checkViews(client: Client, table: string, views: readonly 
   }
   const texts: string[] = []
   for (const [index, { name, column }] of views.entries()) {
-    const found = await readAll(client, `SELECT * FROM ${name}`, [column, "id"])
+    const found = await readAll(client, `SELECT * FROM ${name}`, [column, "id"], viewLevel)
     texts.push(...differences(expected[index] as Rows, found).map((text) => `${name}: ${text}`))
   }
   return texts

@@ -8,6 +8,7 @@ import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
 import { buildStatus } from "../cluster/build-status.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
+import { isCatchingUp } from "../views/view-state.ts"
 import type { TraceSession } from "./tracing.ts"
 
 /** The plan of a view; null: the table's own. Throws InvalidRequestError when only a view could answer and none may. */
@@ -34,6 +35,7 @@ function obstacleOf({ plan: { table: view }, covers }: ViewRewrite, { values, pa
   // The table and its views have their rows in different orders.
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
   if (!isImmediate(view)) return "it is not refreshed immediately"
+  if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
   for (const node of snapshot.nodes.keys()) if (buildStatus(snapshot, view, node) !== "SUCCESS") return "it is being built"
   return levelObstacle(view, consistency)
 }
