@@ -19,7 +19,8 @@ const { all, quorum } = types.consistencies
 const AGGREGATES = "count(*), sum(amount), avg(amount), min(amount), max(amount)"
 const COLUMNS = "id text, product int, amount int"
 const BUILT_ROWS = 135_000
-const CHECKED_ROWS = 10_000
+/** Odd, since two columns take turns at one sequence and each must get all numbers. */
+const CHECKED_ROWS = 10_001
 const WRITES = 50_000
 
 class ViewsBench {
