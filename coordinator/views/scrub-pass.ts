@@ -23,7 +23,7 @@ export interface PassOrder {
   /** Only what comes from these buckets of the base; left out: all. */
   readonly within?: Buckets
   /** After each page: waits, and says whether to go on. */
-  page(place: PassPlace): Promise<boolean>
+  page(place: PassPlace, rows: number): Promise<boolean>
 }
 
 /** Why the views cannot be scrubbed now; null: they can. */
@@ -50,7 +50,7 @@ export async function scrubShare(self: number, snapshot: Snapshot, base: TableSc
     for (const range of ranges) {
       const left = from !== null && number === from.walk ? restOf(range, from.token) : range
       if (left === null) continue
-      if (!(await run(left, { mends, counts, within, page: (token) => order.page({ walk: number, token }) }))) return false
+      if (!(await run(left, { mends, counts, within, page: (token, rows) => order.page({ walk: number, token }, rows) }))) return false
     }
   }
   return true

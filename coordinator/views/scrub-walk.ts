@@ -29,7 +29,7 @@ import { findingText, mismatchIn } from "./scrub-finding.ts"
 import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
-export const ROWS_PER_PAGE = 100
+const ROWS_PER_PAGE = 100
 const AT_ONCE = 8
 /** Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to arrive. */
 const LOOKS_MS = [100, 500, 2000]

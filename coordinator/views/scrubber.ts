@@ -23,14 +23,16 @@ import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryScrub } from "./entry-scrub.ts"
 import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
 import { type PassPlace, scrubObstacle, scrubShare } from "./scrub-pass.ts"
-import { ROWS_PER_PAGE, type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
+import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
 import { JobPace, type JobProgress } from "./job-pace.ts"
 import { isUnchanged } from "./view-state.ts"
 
 const LOOK_MS = 10_000
 /** Whoever has just started is busy, and so is who waited for it. */
 const FIRST_LOOK_MS = 60_000
-export const SCRUB_ROWS_PER_SECOND = 100
+export const SCRUB_ROWS_PER_SECOND = 50
+/** A page with fewer rows still costs a read of a range. */
+const LEAST_ROWS_PER_PAGE = 50
 const SAVE_MS = 60_000
 
 /** What is known of the scrubs of one base table's views on this node; JSON. */
@@ -165,10 +167,10 @@ export class Scrubber {
     const { place: from } = this.#record(base)
     // A pass that is paused ends for now: other tables wait for their turn.
     const goesOn = (): boolean => !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
-    const page = async (place: PassPlace): Promise<boolean> => {
+    const page = async (place: PassPlace, rows: number): Promise<boolean> => {
       await this.#note(base, { ...this.#record(base), place }, false)
       pace.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
-      await pace.rest(ROWS_PER_PAGE, goesOn)
+      await pace.rest(Math.max(rows, LEAST_ROWS_PER_PAGE), goesOn)
       // While a pass takes hours, what it has found need not wait for its end.
       if (goesOn()) await this.entries.replaceHeld()
       return goesOn()
