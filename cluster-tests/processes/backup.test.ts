@@ -16,7 +16,10 @@ async function rowsOf(client: Client, selection: string): Promise<string[]> {
 }
 
 function restingRows(client: Client): Promise<string[][]> {
-  const selections = ["k, c, v, s, writetime(v) FROM wide.t", "* FROM wide.by_v", "* FROM wide.n", "* FROM system_schema.tables WHERE keyspace_name = 'wide'"]
+  const selections = [
+    "k, c, v, s, writetime(v) FROM wide.t", "* FROM wide.by_v", "* FROM wide.sums", "* FROM wide.named", "* FROM wide.n",
+    "* FROM system_schema.tables WHERE keyspace_name = 'wide'",
+  ]
   return Promise.all(selections.map((selection) => rowsOf(client, selection)))
 }
 
@@ -32,6 +35,9 @@ test("backup and restore", async () => {
     "UPDATE wide.t SET gone = 1, v = 2, s = {3} WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)", "ALTER TABLE wide.t DROP gone",
     "DELETE FROM wide.t WHERE k = 2 AND c > 1", "UPDATE wide.n SET n += 5 WHERE k = 1",
     "CREATE MATERIALIZED VIEW wide.by_v AS SELECT * FROM wide.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
+    "CREATE MATERIALIZED VIEW wide.sums AS SELECT count(*) AS n FROM wide.t GROUP BY v WITH refresh = 'on_demand'",
+    "CREATE TABLE wide.names (id int PRIMARY KEY, name text)", "INSERT INTO wide.names (id, name) VALUES (2, 'two')",
+    "CREATE MATERIALIZED VIEW wide.named AS SELECT t.k, t.c, n.name FROM wide.t t JOIN wide.names n ON t.v = n.id PRIMARY KEY (t.v, t.k, t.c)",
   ]) await client.execute(statement)
   await expect(takeBackup([FIRST], path)).rejects.toThrow(`must name each of the ${BEFORE} nodes`)
 
@@ -44,7 +50,7 @@ test("backup and restore", async () => {
   }
   expect(await backup).toMatchObject({ code: 0, error: "" })
   expect(await askNode(FIRST, "listsnapshots", [])).toEqual({ snapshots: [] })
-  const resting = await cluster.until("built", () => restingRows(client), (rows) => rows[1]!.length === 7)
+  const resting = await cluster.until("built", () => restingRows(client), (rows) => rows[1]!.length === 7 && String(rows[2]).includes("7") && rows[3]!.length === 7)
   await cluster.stop()
 
   cluster = await startCluster({ nodes: AFTER })
@@ -58,7 +64,8 @@ test("backup and restore", async () => {
   writeFileSync(file, whole)
   // As a restore that was interrupted leaves it.
   await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
-  expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)).toMatchObject({ code: 0, error: "" })
+  expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path))
+    .toMatchObject({ code: 0, error: "", out: expect.stringContaining("Built and verified wide.by_v") as string })
   await expect.poll(() => restingRows(client), { timeout: 20_000 }).toEqual(resting)
   const chain = await rowsOf(client, "n FROM thin.chain")
   expect(chain.length).toBeGreaterThan(0)

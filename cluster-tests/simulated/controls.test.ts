@@ -1,6 +1,7 @@
 // What nodetool's controls do to a running cluster. Their text is in processes/nodetool.test.ts.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { TestConnection, authResponseFrame, optionsFrame, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 import { runControl } from "../../node/controls/controls.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
@@ -100,4 +101,34 @@ test("a role comes only from its CIDR groups, by the narrowest range, also on co
   await cluster.wait(open.query("USE ks"))
   await control("dropcidrgroup?group=office")
   await expect(cluster.wait(open.query("USE ks"))).rejects.toThrow("You do not have access from this IP 10.0.0.1")
+})
+
+test("a backup holds old and new connections, but not for ever, and where clients log in it takes a token", async () => {
+  await expect(begin((await securedNode()).cluster, "backuphold?tag=a")).rejects.toThrow("backups take a token")
+  const { cluster } = await securedNode({ adminToken: "a token" })
+  const connect = (): TestConnection => new TestConnection(cluster.node(1).parts.protocol.accept)
+  const old = connect()
+  old.send(startupFrame(), authResponseFrame(Buffer.from("\0cassandra\0first")))
+  await cluster.sleep(1000)
+  old.send(queryFrame("CREATE TABLE ks.t (k int PRIMARY KEY)"))
+  await cluster.wait(begin(cluster, "backuphold?tag=a"))
+  expect(cluster.table("ks", "t").name).toBe("t")
+  const connections = [old, connect()]
+  for (const connection of connections) connection.send(optionsFrame())
+  for (const answers of [[3, 0], [1, 1]]) {
+    await cluster.sleep(5000)
+    expect(connections.map((connection) => connection.takeAnswers().length)).toEqual(answers)
+  }
+  await expect(begin(cluster, "backuprelease?tag=a")).rejects.toThrow("Clients are not held for longer")
+})
+
+test("a restore brings the roles back", async () => {
+  const source = await securedNode()
+  await source.prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)", "GRANT SELECT ON ks.t TO u")
+  const { cluster, ask, prepareWith } = await securedNode({ adminToken: "a token" })
+  await prepareWith("DROP KEYSPACE ks", "DROP ROLE u")
+  const definitions = Buffer.from(JSON.stringify(source.cluster.state))
+  for (const verb of ["restoretables", "restorerest"]) await cluster.wait(runControl(cluster.node(1).parts, verb, new URLSearchParams(), definitions))
+  await ask("u", "SELECT * FROM ks.t")
+  await expect(ask("u", "TRUNCATE ks.t")).rejects.toThrow("no MODIFY permission")
 })

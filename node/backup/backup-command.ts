@@ -4,7 +4,7 @@ import { DEFAULTS, parseEndpoint } from "../config.ts"
 import { type Target, askNode, run } from "../nodetool/ask.ts"
 import type { ListedMember } from "../nodetool/member-verbs.ts"
 import { sizeText } from "../nodetool/text.ts"
-import { restoreBackup } from "./restore-backup.ts"
+import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { takeBackup } from "./take-backup.ts"
 
 export async function runBackupCommand(words: readonly string[]): Promise<void> {
@@ -24,6 +24,7 @@ export async function runRestoreCommand(words: readonly string[]): Promise<void>
     .action((directory: string, options: Target & { replicationFactor?: string }) => run(async () => {
       const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null)
       console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, each replica's copy counted`)
+      for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
     }))
     .parseAsync(words, { from: "user" })
 }

@@ -4,9 +4,13 @@
 // 2. The cluster gets the tables (controls/restore-controls.ts).
 // 3. What each SSTable says is written at consistency ALL with its own timestamps, deletions and expiry. That is idempotent: the
 //    replicas' copies merge, and a restore that was interrupted is run again.
-// 4. The cluster gets views and roles. Views are built from their tables.
+// 4. The cluster gets views and roles. Views are built from their tables, and verified.
+import { setTimeout } from "node:timers/promises"
+import type { JobStatus } from "../../coordinator/view-jobs/job-status.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { RowMutation } from "../../data/row-parts.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { mutationsOf } from "../../storage/snapshot-rows.ts"
 import { type Parameters, type Target, askNode } from "../nodetool/ask.ts"
@@ -15,6 +19,7 @@ import { type BackupManifest, partsOf, readManifest } from "./backup-manifest.ts
 /** Every node takes mutations of this size, whatever its commit log's segments are. */
 const MUTATION_BYTES = 512 * 1024
 const REQUEST_BYTES = 128 * 1024
+const POLL_MS = 100
 
 export interface RestoreResult {
   /** Each copy counts. */
@@ -33,6 +38,23 @@ export async function restoreBackup(target: Target, directory: string, replicati
   for (const body of inRequests(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
   await askNode(target, "restorerest", factor, definitions)
   return { rows, manifest }
+}
+
+/** Waits for the build of each view that follows its writes, and yields its name when it is verified. Throws when one differs. */
+export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
+  const views = schema.keyspaces.flatMap(({ tables }) => tables).filter((table) => table.view !== null && !isHiddenView(table) && isImmediate(table))
+  for (const { keyspace, name } of views) {
+    while ((await askNode(target, "viewbuildstatus", [["keyspace", keyspace], ["view", name]]))["isBuilt"] !== true) await setTimeout(POLL_MS)
+    const view = `${keyspace}.${name}`
+    const id = String((await askNode(target, "viewverify", [["view", view]]))["job"])
+    let job: JobStatus
+    do job = (await askNode(target, "viewprogress", [["job", id]]))["job"] as JobStatus
+    while (job.state === "running" || job.state === "paused")
+    if (job.state !== "done" || [job.missing, job.ghost, job.stale, job.hiding].some((count) => (count ?? 0) > 0)) {
+      throw new Error(`The tables are restored, but ${view} did not verify: belvedere view follow ${id}`)
+    }
+    yield view
+  }
 }
 
 function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<RowMutation> {

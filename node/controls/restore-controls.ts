@@ -6,7 +6,8 @@ import { canonicalJson } from "../../data/canonical-json.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import { rolesPatch } from "../../data/roles.ts"
-import { FIRST_USER_TABLE, type KeyspaceDescriptor, type SchemaDescriptor } from "../../data/schema.ts"
+import { FIRST_USER_TABLE, type KeyspaceDescriptor, type SchemaDescriptor, type TableDescriptor } from "../../data/schema.ts"
+import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { BackupManifest } from "../backup/backup-manifest.ts"
 import { OperationError } from "../member-operations.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
@@ -47,7 +48,7 @@ export const RESTORE_CONTROLS: Controls = withAllData({
     if (!isBegun) throw new OperationError("The schema was changed during the restore")
     // Roles first: once the schema is whole, a restore is not run again.
     if (roles.roles.length > 0) await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
-    await change(node, { kind: "schema", expected: now.schemaEpoch, schema })
+    await change(node, { kind: "schema", expected: now.schemaEpoch, schema: builtAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)) })
   },
 })
 
@@ -84,6 +85,13 @@ function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
       .map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false } })),
   }))
   return { ...schema, keyspaces }
+}
+
+/** A view that is refreshed now and then shows its table as of a time, which is that of its new build. */
+function builtAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
+  const dated = (table: TableDescriptor): TableDescriptor =>
+    table.view === null || isImmediate(table) ? table : { ...table, view: { ...table.view, maintenance: { ...maintenanceOf(table), sinceSeconds } } }
+  return { ...schema, keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(dated) })) }
 }
 
 function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
