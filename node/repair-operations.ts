@@ -2,17 +2,18 @@
 import type { RepairCommands } from "../coordinator/repair/repair-commands.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../data/schema.ts"
 import { parseToken } from "../data/token.ts"
-import type { Token, TokenRange } from "../data/topology.ts"
-import { OperationError, UsageError } from "./member-operations.ts"
 import { baseTablesOf } from "../data/view-shape.ts"
+import type { NodeDescriptor, Token, TokenRange } from "../data/topology.ts"
+import { type MemberParts, OperationError, UsageError } from "./member-operations.ts"
 
 export interface RepairParts {
   schema(): Schema
   readonly repairs: RepairCommands
+  readonly members: MemberParts
 }
 
 /** Without a keyspace: those to ask for one after the other. */
-export function beginRepair({ schema, repairs }: RepairParts, parameters: URLSearchParams): Readonly<Record<string, unknown>> {
+export function beginRepair({ schema, repairs, members }: RepairParts, parameters: URLSearchParams): Readonly<Record<string, unknown>> {
   const { keyspaces } = schema()
   const name = parameters.get("keyspace")
   if (name === null) return { keyspaces: [...keyspaces.values()].filter(isRepairedUnasked).map((keyspace) => keyspace.name) }
@@ -20,7 +21,8 @@ export function beginRepair({ schema, repairs }: RepairParts, parameters: URLSea
   if (keyspace === undefined || keyspace.virtual) throw new UsageError(`Keyspace [${name}] does not exist.`)
   const range = rangeOf(parameters)
   const isPrimary = range === null && parameters.has("primary-range")
-  const command = repairs.start({ keyspace, tables: chosenTables(keyspace, parameters.getAll("table")), isPrimary, isFull: parameters.has("full"), range, options: new Map([...parameters].filter(([key]) => key !== "keyspace" && key !== "table")) })
+  const among = chosenNodes(members, parameters)
+  const command = repairs.start({ keyspace, among, tables: chosenTables(keyspace, parameters.getAll("table")), isPrimary, isFull: parameters.has("full"), range, options: new Map([...parameters].filter(([key]) => key !== "keyspace" && key !== "table")) })
   return { command }
 }
 
@@ -47,6 +49,23 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
     return view === null ? [named] : all.filter(({ id }) => baseTablesOf(view).includes(id))
   })
   return [...new Set(chosen)]
+}
+
+/** By `hosts` and `data-centers`, which are lists with commas. Undefined: neither is given. */
+function chosenNodes({ metadata, self }: MemberParts, parameters: URLSearchParams): number[] | undefined {
+  const all = [...metadata.current().nodes.values()]
+  const named = (parameter: string, namesOf: (node: NodeDescriptor) => string[]): NodeDescriptor[] | undefined =>
+    parameters.get(parameter)?.split(",").flatMap((name) => {
+      const found = all.filter((node) => namesOf(node).includes(name))
+      if (found.length === 0) throw new OperationError(`${name} is not among the ${parameter} of the cluster`)
+      return found
+    })
+  const hosts = named("hosts", ({ listenAddress, listenPort }) => [listenAddress, `${listenAddress}:${listenPort}`])
+  const inCenters = named("data-centers", ({ dataCenter }) => [dataCenter])
+  if (hosts !== undefined && inCenters !== undefined) throw new OperationError("Cannot combine -dc and -hosts options.")
+  const chosen = (hosts ?? inCenters)?.map(({ node }) => node)
+  if (chosen?.includes(self) === false) throw new OperationError("The current host must be part of the repair")
+  return chosen
 }
 
 /** Null: none was asked for. */

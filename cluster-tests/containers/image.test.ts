@@ -121,6 +121,17 @@ test("a script that fails is told, and clients are not served", async () => {
   expect(lines.join("\n")).not.toContain("/0.0.0.0:9042")
 })
 
+test("several nodes in one container", async () => {
+  const container = await new GenericContainer(IMAGE)
+    .withEnvironment({ BELVEDERE_NODES: "2", CASSANDRA_BROADCAST_RPC_ADDRESS: "127.0.0.1" }).withCommand(["--broadcast-native-port", "19042"])
+    .withExposedPorts(9042, 9043, ...OTHER_PORTS).withWaitStrategy(READY).start()
+  started.push(container)
+  const client = await connect(`${container.getHost()}:${container.getMappedPort(9043)}`, "datacenter1")
+  const { rows } = await client.execute("SELECT native_address, native_port FROM system.peers_v2")
+  expect(rows.map((row) => row.values().join(":"))).toEqual(["127.0.0.1:19042"])
+  expect((await run(container, "node", "/opt/belvedere/docker/ready.mjs")).exitCode).toBe(0)
+})
+
 test("256 MB are enough for one node", async () => {
   const container = await new GenericContainer(IMAGE).withExposedPorts(9042, ...OTHER_PORTS).withResourcesQuota({ memory: 0.25 }).withWaitStrategy(READY).start()
   started.push(container)

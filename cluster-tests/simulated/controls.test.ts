@@ -3,6 +3,8 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { TestConnection, authResponseFrame, optionsFrame, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 import { runControl } from "../../node/controls/controls.ts"
+import { operationParts } from "../../node/operation-parts.ts"
+import { beginRepair } from "../../node/repair-operations.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
@@ -28,7 +30,7 @@ async function start(nodes: number) {
   }
 }
 
-test("a node without gossip is down; its hints are refused, thrown away, held back and delivered as told", async () => {
+test("a node without gossip is down; its hints are refused, thrown away, held back and delivered as told; a repair of two hosts brings the rest", async () => {
   const { cluster, control, write, stats } = await start(3)
   await control("disablegossip", 3)
   await cluster.sleep(10_000)
@@ -47,6 +49,12 @@ test("a node without gossip is down; its hints are refused, thrown away, held ba
   await control("resumehandoff")
   await cluster.sleep(3000)
   expect(stats(3).memtableRows).toBe(1)
+  cluster.kill(2)
+  const { parts } = cluster.node(1)
+  beginRepair(operationParts(parts), new URLSearchParams({ keyspace: "ks", hosts: [1, 3].map((node) => cluster.node(node).parts.config.address).join() }))
+  await cluster.simulation.run(() => parts.repairCommands.progress(1)?.state !== "running", { maxMs: 120_000 })
+  expect(parts.repairCommands.progress(1)?.lines.at(-2)?.text).toContain("completed successfully")
+  expect([stats(3).memtableRows, parts.repairRecords.knownBefore(cluster.table("ks", "t").id)]).toEqual([3, 0])
 })
 
 test("compaction is switched, slowed, stopped and remembered", async () => {

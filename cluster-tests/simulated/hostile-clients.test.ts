@@ -66,6 +66,19 @@ test("a conditional update neither shows masked columns nor tests them", async (
   expect(String((await ask("cassandra", insert)).rows)).toContain("secret")
 })
 
+test("aggregates show and test masks, also in a view that is older than the mask", async () => {
+  const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true, hasViewExtensions: true })
+  await prepareWith(
+    "CREATE TABLE ks.t (k int PRIMARY KEY, g int, v text)", "GRANT SELECT ON ks.t TO u", "INSERT INTO ks.t (k, g, v) VALUES (1, 1, 'secret')",
+    "CREATE MATERIALIZED VIEW ks.m AS SELECT max(v) AS most FROM ks.t GROUP BY g", "ALTER TABLE ks.t ALTER v MASKED WITH DEFAULT",
+  )
+  for (const query of ["SELECT * FROM ks.m", "SELECT * FROM ks.m WHERE most = 'secret' ALLOW FILTERING", "SELECT max(v) FROM ks.t"]) {
+    expect(String((await ask("cassandra", query)).rows), query).toContain("secret")
+    const { rows } = await ask("u", query)
+    expect(rows.map((row) => String(row.at(-1))), query).toEqual(query.includes("WHERE") ? [] : ["****"])
+  }
+})
+
 test("traces, which every role may read, hold no passwords", async () => {
   const { cluster, ask } = await securedNode()
   await ask("cassandra", "ALTER ROLE cassandra WITH PASSWORD = 'hunter2'", { traced: true })

@@ -46,6 +46,8 @@ export interface RepairSession {
   readonly table: TableSchema
   readonly range: TokenRange
   readonly replicas: readonly NodeId[]
+  /** Some replicas were left out: the range does not count as repaired afterwards. */
+  readonly isPartial?: boolean
 }
 
 export interface RangeTask extends RepairSession {
@@ -123,7 +125,8 @@ class RangeRepair {
     const snapshot = metadata.current()
     if (snapshot.schema.tableById(table.id) === null) throw new RepairError(`Table ${table.keyspace}.${table.name} was dropped`)
     const { read } = snapshot.placement(table.keyspace, range.end.high, range.end.low)
-    if (!replicas.every((node) => read.includes(node)) || read.length !== replicas.length) throw new RepairError("The range has other owners by now")
+    const isAnyMissed = read.length !== replicas.length && this.#task.isPartial !== true
+    if (!replicas.every((node) => read.includes(node)) || isAnyMissed) throw new RepairError("The range has other owners by now")
     for (const node of replicas) if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node))
   }
 

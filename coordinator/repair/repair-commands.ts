@@ -6,7 +6,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { type RepairHistory, rangeText } from "./repair-history.ts"
 import { RepairError, type RepairSession } from "./range-repair.ts"
-import type { Repairs } from "./repairs.ts"
+import type { RepairScope, Repairs } from "./repairs.ts"
 
 /** So many ended commands are remembered. */
 const MOST_ENDED = 20
@@ -21,7 +21,7 @@ export interface RepairProgress {
   readonly state: "running" | "completed" | "failed"
 }
 
-export interface RepairRequest {
+export interface RepairRequest extends Pick<RepairScope, "among"> {
   readonly keyspace: KeyspaceSchema
   /** Tables alone: who gets a row of theirs tells their views. */
   readonly tables: readonly TableSchema[]

@@ -35,6 +35,8 @@ export interface RepairScope {
   readonly isPrimary: boolean
   /** Null: the whole ring. */
   readonly range: TokenRange | null
+  /** The replicas that take part; absent: all. */
+  readonly among?: readonly NodeId[] | undefined
 }
 
 export class Repairs {
@@ -57,7 +59,7 @@ export class Repairs {
   }
 
   /** What there is to do, in the order of the ring. Where only one replica is there is nothing. */
-  sessions({ tables, isPrimary, range }: RepairScope): RepairSession[] {
+  sessions({ tables, isPrimary, range, among }: RepairScope): RepairSession[] {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
     const sessions: RepairSession[] = []
@@ -68,9 +70,12 @@ export class Repairs {
       const width = pieces.reduce((sum, piece) => sum + widthOf(piece.range), 0)
       const { memtableBytes, diskBytes } = this.#options.store.stats(table.id)
       for (const piece of pieces) {
+        const replicas = piece.placement.read.filter((node) => among?.includes(node) !== false)
+        if (replicas.length < 2) continue
+        const isPartial = replicas.length < piece.placement.read.length
         const bytes = ((memtableBytes + diskBytes) * widthOf(piece.range)) / width
         const parts = Math.min(MOST_SESSIONS, Math.max(1, Math.ceil(bytes / BYTES_PER_SESSION)))
-        for (const part of splitRange(piece.range, parts)) sessions.push({ table, range: part, replicas: piece.placement.read })
+        for (const part of splitRange(piece.range, parts)) sessions.push({ table, range: part, replicas, isPartial })
       }
     }
     return sessions
@@ -85,6 +90,7 @@ export class Repairs {
 
   /** Resolves with the number of mutations that replicas got. Rejects with RepairError. */
   async repair(session: RepairSession, { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean }): Promise<number> {
+    if (session.isPartial === true) return this.run(session, isSlow)
     const { clock, digests, records } = this.#options
     const { table, range, replicas } = session
     const name = `${table.id} ${rangeText(range)}`
@@ -106,7 +112,7 @@ export class Repairs {
   async run(session: RepairSession, isSlow: boolean): Promise<number> {
     const at = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const mutations = await repairRange(this.#options, { ...session, isSlow, goesOn: () => !this.#isStopped })
-    this.#options.records.repaired(session, at)
+    if (session.isPartial !== true) this.#options.records.repaired(session, at)
     return mutations
   }
 }

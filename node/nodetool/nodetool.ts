@@ -17,7 +17,7 @@ import { addTableVerbs } from "./table-verbs.ts"
 /** Short options of several letters, which only nodetool has. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
   "-kt": "--kt-list", "-ks": "--keyspace", "-sf": "--skip-flush", "-pw": "--password", "-pwf": "--password-file", "-pp": "--print-port",
-  "-id": "--compaction-id",
+  "-id": "--compaction-id", "-hosts": "--in-hosts", "-dc": "--in-dc", "-seq": "--sequential",
   "-full": "--full", "-pr": "--partitioner-range", "-st": "--start-token", "-et": "--end-token",
 }
 

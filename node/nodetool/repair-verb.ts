@@ -7,6 +7,8 @@ interface RepairOptions {
   readonly partitionerRange: boolean
   readonly startToken?: string
   readonly endToken?: string
+  readonly inHosts?: string
+  readonly inDc?: string
 }
 
 interface Progress {
@@ -24,7 +26,14 @@ export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
     .option("--partitioner-range", "only ranges of which the node is the first replica (-pr)", false)
     .option("--start-token <token>", "only behind this token (-st)")
     .option("--end-token <token>", "only up to this token (-et)")
+    .option("--in-hosts <addresses>", "only between these nodes (-hosts)", joined)
+    .option("--in-dc <names>", "only between the nodes of these data centres (-dc)", joined)
+    .option("--sequential", "one range after the other (-seq), as every repair goes")
     .action((keyspace: string | undefined, tables: string[], options: RepairOptions) => run(() => repair(ask, keyspace, tables, options)))
+}
+
+function joined(more: string, before?: string): string {
+  return before === undefined ? more : `${before},${more}`
 }
 
 async function repair(ask: PrintingAsk, keyspace: string | undefined, tables: readonly string[], options: RepairOptions): Promise<void> {
@@ -32,6 +41,8 @@ async function repair(ask: PrintingAsk, keyspace: string | undefined, tables: re
   const common: Parameters = [
     ...(options.full ? [["full", "true"] as const] : []), ...(options.partitionerRange ? [["primary-range", "true"] as const] : []),
     ...(options.startToken === undefined ? [] : [["start-token", options.startToken] as const]), ...(options.endToken === undefined ? [] : [["end-token", options.endToken] as const]),
+    ...(options.inHosts === undefined ? [] : [["hosts", options.inHosts] as const]),
+    ...(options.inDc === undefined ? [] : [["data-centers", options.inDc] as const]),
     ...tables.map((table) => ["table", table] as const),
   ]
   for (const name of keyspaces) {
