@@ -85,6 +85,11 @@ test("installed it takes at most 25 MB beside Node.js", () => {
   expect(bytes).toBeLessThanOrEqual(25e6)
 })
 
+test("belvedere/cdc is there to import", async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, ["-p", 'typeof require("belvedere/cdc").readChanges'], { cwd: folder })
+  expect(stdout).toBe("function\n")
+})
+
 test("npx runs the bin under the Node.js that came with the package", async () => {
   // The command line answers only under Node.js 24.
   expect(await npm(folder, "exec", "--offline", "--", "belvedere", "--help")).toContain("Usage: belvedere")
