@@ -29,7 +29,7 @@ const PORTS_ONLY = new Set(["coordinator", "storage", "cql", "data"])
 /** The rooms of a folder from top to bottom, in reading order: a room imports itself and those below it. */
 const ROOMS: Readonly<Record<string, readonly string[]>> = {
   storage: [
-    "open-store.ts", "store.ts", "store-operations.ts", "snapshot-rows.ts", "apply", "read", "tables", "jobs", "compaction", "memtable", "sstable",
+    "open-store.ts", "store.ts", "store-operations.ts", "snapshot-rows.ts", "apply", "read", "tables", "vectors", "jobs", "compaction", "memtable", "sstable",
     "log", "merge", "directory",
   ],
   coordinator: [

@@ -48,10 +48,10 @@ function sstables(server: ServerProcess): { readonly "SSTables written": number;
   return { "SSTables written": Math.max(0, ...names.map((name) => Number(/(\d+)\.sst$/.exec(name)?.[1] ?? 0))), "SSTables left": names.length }
 }
 
-async function untilIdle(pid: number): Promise<void> {
+export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise<void> {
   let before = cpuTime(pid).allUs
   let quiet = 0
-  for (let waitedMs = 0; waitedMs < SETTLE_LIMIT_MS && quiet < 2; waitedMs += SETTLE_POLL_MS) {
+  for (let waitedMs = 0; waitedMs < limitMs && quiet < 2; waitedMs += SETTLE_POLL_MS) {
     await new Promise((resolve) => setTimeout(resolve, SETTLE_POLL_MS))
     const now = cpuTime(pid).allUs
     quiet = now - before < SETTLE_POLL_MS * 1000 * IDLE_SHARE ? quiet + 1 : 0

@@ -104,7 +104,7 @@ export class NodeCoordinator implements Coordinator {
     this.#writes = new WritePath(deps, view, this.#requests)
     this.#reconciler = new ReadReconciler(deps, view, exchanges, this.#writes)
     this.#reads = new ReadPath(deps, view, exchanges, this.#reconciler, latency)
-    this.#nearestReads = new NearestReads(deps.store, (command, consistency, sink, completion) => this.#reads.read(command, consistency, sink, completion))
+    this.#nearestReads = new NearestReads({ deps, view, exchanges, latency }, this.#reads)
     this.#indexReads = new IndexReads({ deps, view, exchanges, latency }, (command, consistency, sink, completion) => this.read(command, consistency, sink, completion))
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
     new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled))
@@ -135,7 +135,7 @@ export class NodeCoordinator implements Coordinator {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
     else if (command.figures !== undefined) new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & FiguresSink, completion)
-    else if (nearest !== undefined && this.#reads.isRangeHere(command, consistency)) this.#nearestReads.read(command, nearest, consistency, sink, completion)
+    else if (nearest !== undefined && command.target.kind === "range") this.#nearestReads.read(command, nearest, consistency, sink, completion)
     else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table") this.#readSerially(command, consistency, sink, completion)
     else this.#reads.read(command, consistency, sink, completion)
   }

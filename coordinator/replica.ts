@@ -23,6 +23,7 @@ import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "./requests/failure.ts"
 import { type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
 import { BulkTurns } from "./reads/bulk-turns.ts"
+import { writeNearest } from "./reads/nearest-response.ts"
 import { READ_FLAG, decodeReadCommand, decodeReadHead } from "./reads/read-command-codec.ts"
 import { ResponseWriter, digestResponse } from "./reads/read-response.ts"
 import { ReadTurns } from "./reads/read-turns.ts"
@@ -179,7 +180,8 @@ export class Replica {
     try {
       this.#deps.waiting.admit(message)
       command = this.#command(asker, new ByteReader(message.bytes, message.at))
-      reading = this.#readLocally(command, writer)
+      const { namesOf, table } = command
+      reading = namesOf === undefined ? this.#readLocally(command, writer) : writeNearest(this.#deps.store, table.id, namesOf, writer.out)
       if (!isPromise(reading)) this.#answer(asker, command, writer, flags)
     } catch (error) {
       failed(error)
@@ -221,8 +223,9 @@ export class Replica {
     const command = decodeReadCommand(table, reader)
     if (asker.epoch < snapshot.epoch) {
       const token = command.target.kind === "partition" ? command.target.token : command.target.range.end
-      // Entries of an index lie elsewhere than what they stand for: any range may be meant.
-      const since = table.kind === "index" ? lastMove(snapshot, table.keyspace) : snapshot.placement(table.keyspace, token.high, token.low).since
+      // Entries of an index lie elsewhere than what they stand for: any range may be meant. A search is of all ranges.
+      const isOfAll = table.kind === "index" || command.namesOf !== undefined
+      const since = isOfAll ? lastMove(snapshot, table.keyspace) : snapshot.placement(table.keyspace, token.high, token.low).since
       if (asker.epoch < Math.max(since, snapshot.truncationEpoch(tableId))) throw new Refusal(FAILURE.staleEpoch)
     }
     return command

@@ -9,7 +9,7 @@ import type { ReadCommand } from "./read-command.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { Token, TokenRange } from "./topology.ts"
-import type { Nearest } from "./vector-similarity.ts"
+import type { NearPlace, Nearest } from "./vector-similarity.ts"
 import type { EntryStore } from "./view-groups.ts"
 
 /**
@@ -99,8 +99,8 @@ export interface RowSink {
 }
 
 export interface NearestRows {
-  readonly places: readonly { readonly token: Token; readonly key: Buffer; readonly clustering: Buffer }[]
-  /** No row that is not named has a greater similarity. -Infinity: all rows with a vector are named. */
+  readonly places: readonly NearPlace[]
+  /** No row that is not named has a greater similarity, unless a graph has missed it. -Infinity: all rows with a vector are named. */
   readonly bound: number
 }
 

@@ -47,6 +47,8 @@ export interface ReadCommand {
   readonly index?: IndexSearch | undefined
   /** Of all rows only those nearest to a vector are wanted: others may be left out. For coordinators. */
   readonly nearest?: Nearest | undefined
+  /** For replicas: they answer with the names of their nearest rows, not with rows. */
+  readonly namesOf?: Nearest | undefined
   /** Not the rows of the one slice are wanted but their figures, in spans of this level (coordinator/groups/figure-messages.ts). */
   readonly figures?: number | undefined
   /** For another node's copy: clients' requests go first. */

@@ -8,6 +8,7 @@ import { RealJobs, moduleUrl } from "../runtime/real/real-jobs.ts"
 import { RealRandom } from "../runtime/real/real-random.ts"
 import { TlsFiles } from "../runtime/real/tls-files.ts"
 import { WsNetwork } from "../runtime/real/ws-network.ts"
+import { createUsearchGraph } from "../runtime/real/usearch-graph.ts"
 import { openStore } from "../storage/open-store.ts"
 import { startAdminHttp } from "./admin-http.ts"
 import { SupersededError } from "./members/self-replacement.ts"
@@ -88,7 +89,8 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
   const clock = faults?.clock ?? new RealClock()
   const job = (name: string): URL => moduleUrl(`../storage/jobs/${name}.ts`, import.meta.url)
   return {
-    clock, disk: faults?.disk ?? new RealDisk(), random: new RealRandom(), listener: new RealByteListener(clientTls(security, log)), openStore,
+    clock, disk: faults?.disk ?? new RealDisk(), random: new RealRandom(), listener: new RealByteListener(clientTls(security, log)),
+    openStore: (parts) => openStore({ ...parts, createVectorGraph: createUsearchGraph }),
     jobs: new RealJobs({
       modules: { flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify") }, workerCount: 1,
       // One more for a small compaction that writers wait for (storage/tables/compactor.ts).

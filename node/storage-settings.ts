@@ -16,6 +16,7 @@ export interface StorageSettings {
   readonly diskFailurePolicy: DiskFailurePolicy
   /** Of blocks of data files, decompressed. */
   readonly fileCacheSizeBytes: number
+  readonly vectorCacheSizeBytes: number
   readonly concurrentCompactors: number
   /** Of all compactions together; 0: no limit. */
   readonly compactionThroughputBytes: number
@@ -52,6 +53,7 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
   commitFailurePolicy: DEFAULT_STORE_OPTIONS.commitFailurePolicy,
   diskFailurePolicy: DEFAULT_STORE_OPTIONS.diskFailurePolicy,
   fileCacheSizeBytes: fileCacheSizeFor(availableMemory()),
+  vectorCacheSizeBytes: Math.ceil(availableMemory() / 8 / MEBIBYTE) * MEBIBYTE,
   concurrentCompactors: DEFAULT_STORE_OPTIONS.concurrentCompactors,
   compactionThroughputBytes: DEFAULT_STORE_OPTIONS.compactionThroughputBytes,
   streamThroughputBytes: 64 * MEBIBYTE,
@@ -75,6 +77,7 @@ export interface StorageWords {
   readonly commitFailurePolicy: CommitFailurePolicy
   readonly diskFailurePolicy: DiskFailurePolicy
   readonly fileCacheSize: number
+  readonly vectorCacheSize: number
   readonly concurrentCompactors: number
   readonly compactionThroughput: number
   readonly streamThroughputOutbound: number
@@ -102,6 +105,7 @@ export function addStorageOptions(command: Command, integer: (least: number, mos
     .addOption(new Option("--commit-failure-policy <policy>", "when the disk under the log fails").choices(policies).default(defaults.commitFailurePolicy))
     .addOption(new Option("--disk-failure-policy <policy>", "when a data file cannot be read or written").choices(diskPolicies).default(defaults.diskFailurePolicy))
     .option("--file-cache-size <mebibytes>", "memory for blocks of data files", integer(1, 1_048_576), defaults.fileCacheSizeBytes / MEBIBYTE)
+    .option("--vector-cache-size <mebibytes>", "memory for vectors that are searched", integer(0, 16_777_216), defaults.vectorCacheSizeBytes / MEBIBYTE)
     .option("--concurrent-compactors <count>", "compactions that run at once, each on a thread of its own", integer(1, 64), defaults.concurrentCompactors)
     .option("--compaction-throughput <mebibytes>", "what all compactions read in a second; 0: no limit", integer(0, 1_048_576), defaults.compactionThroughputBytes / MEBIBYTE)
     .option("--stream-throughput-outbound <mebibytes>", "what a node sends in a second to those that copy its rows; 0: no limit", integer(0, 1_048_576), defaults.streamThroughputBytes / MEBIBYTE)
@@ -125,6 +129,7 @@ export function storageSettings(words: StorageWords): StorageSettings {
     commitFailurePolicy: words.commitFailurePolicy,
     diskFailurePolicy: words.diskFailurePolicy,
     fileCacheSizeBytes: words.fileCacheSize * MEBIBYTE,
+    vectorCacheSizeBytes: words.vectorCacheSize * MEBIBYTE,
     concurrentCompactors: words.concurrentCompactors,
     compactionThroughputBytes: words.compactionThroughput * MEBIBYTE,
     streamThroughputBytes: words.streamThroughputOutbound * MEBIBYTE,
@@ -154,6 +159,7 @@ export function storeOptionsOf(settings: StorageSettings): Partial<StoreOptions>
     commitFailurePolicy: settings.commitFailurePolicy,
     diskFailurePolicy: settings.diskFailurePolicy,
     blockCacheBytes: settings.fileCacheSizeBytes,
+    vectorCacheBytes: settings.vectorCacheSizeBytes,
     rangeTombstoneCacheBytes: settings.fileCacheSizeBytes,
     concurrentCompactors: settings.concurrentCompactors,
     compactionThroughputBytes: settings.compactionThroughputBytes,

@@ -3,6 +3,7 @@
 // memory grows to the largest block that was ever asked for; what is larger than MAX_BYTES is refused, so that a node does
 // not hold on to hundreds of megabytes because of one frame (pure.ts sends those elsewhere).
 import { SLACK, TABLE_BYTES, lz4Program } from "./lz4-program.ts"
+import { instantiate } from "./wasm-assembler.ts"
 
 /** Of source or target. */
 export const MAX_BYTES = 1 << 20
@@ -18,11 +19,6 @@ interface Exports {
   prime(dictionary: number, end: number, table: number): number
   compress(dictionary: number, source: number, sourceEnd: number, target: number, table: number): number
 }
-// The types of Node.js do not name it.
-declare const WebAssembly: {
-  readonly Module: new (bytes: Uint8Array) => object
-  readonly Instance: new (module: object) => { readonly exports: unknown }
-}
 
 /** How large a block of `length` bytes may become. */
 export function lz4Bound(length: number): number {
@@ -34,7 +30,7 @@ export class Lz4 {
   #bytes: Uint8Array
 
   constructor() {
-    this.#exports = new WebAssembly.Instance(new WebAssembly.Module(lz4Program())).exports as Exports
+    this.#exports = instantiate(lz4Program()) as Exports
     this.#bytes = new Uint8Array(this.#exports.memory.buffer)
   }
 

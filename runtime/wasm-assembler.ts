@@ -3,7 +3,8 @@
 // live here as readable source, without a compiler to install, a build step or a binary in the repository.
 //
 // Just what those loops need: functions over 32-bit integers that share one exported memory, locals by name, structured
-// control, and loads and stores of 1 to 16 bytes. Code is a tree; `emit` turns labels into the relative depths that
+// control, loads and stores of 1 to 16 bytes, and pairs of doubles.
+// Code is a tree; `emit` turns labels into the relative depths that
 // the format wants. Nothing is checked here but names: the engine validates every module before it runs.
 
 /** A label to branch to: the end of a `block`, the start of a `loop`. */
@@ -25,6 +26,13 @@ const EMPTY = 0x40
 const ELSE = 0x05
 const END = 0x0b
 const I32 = 0x7f
+const V128 = 0x7b
+
+// The types of Node.js do not name it.
+declare const WebAssembly: {
+  readonly Module: new (bytes: Uint8Array) => object
+  readonly Instance: new (module: object) => { readonly exports: unknown }
+}
 
 export const constant = (value: number): Code => [0x41, signed(value)]
 export const returned = (value: Code): Code => [value, 0x0f]
@@ -60,6 +68,19 @@ export const copy16 = (to: Code, from: Code): Code => [to, from, 0xfd, 0, 0, 0, 
 /** How many of the 8 bytes at `a` and `b` are equal before the first that differs; 8 when all are. */
 export const equalBytes8 = (a: Code, b: Code): Code => [a, 0x29, 0, 0, b, 0x29, 0, 0, 0x85, 0x7a, 0xa7, constant(3), 0x76]
 export const fill = (at: Code, byte: Code, count: Code): Code => [at, byte, count, 0xfc, 11, 0]
+
+/** Two doubles in one value of 128 bits. */
+export const doubles = {
+  zero: [0xfd, 0x0c, new Array<number>(16).fill(0)] as Code,
+  /** Of the two floats at `address + offset`. */
+  loadFloats: (address: Code, offset: number): Code => [address, 0xfd, 0x5d, 0, unsigned(offset), 0xfd, 0x5f],
+  /** One double in both halves. */
+  loadTwice: (address: Code): Code => [address, 0xfd, 0x0a, 0, 0],
+  store: (address: Code, value: Code): Code => [address, value, 0xfd, 0x0b, 0, 0],
+  add: (a: Code, b: Code): Code => [a, b, 0xfd, 0xf0, 1],
+  subtract: (a: Code, b: Code): Code => [a, b, 0xfd, 0xf1, 1],
+  multiply: (a: Code, b: Code): Code => [a, b, 0xfd, 0xf2, 1],
+}
 
 export const when = (condition: Code, then: Code, otherwise: Code | null = null): Code => [
   condition, { opcode: 0x04, label: null, body: otherwise === null ? then : [then, ELSE, otherwise] },
@@ -98,20 +119,29 @@ export interface WasmFunction {
   readonly name: string
   readonly parameterCount: number
   readonly localCount: number
+  readonly wideCount: number
   readonly body: Code
 }
 
-/** A function from 32-bit integers to one. */
-export function wasmFunction<P extends string, L extends string>(name: string, parameters: readonly P[], locals: readonly L[], body: (locals: Locals<P | L>) => Code): WasmFunction {
-  return { name, parameterCount: parameters.length, localCount: locals.length, body: body(new Locals<P | L>([...parameters, ...locals])) }
+/** A function from 32-bit integers to one. `locals` are such integers, `wide` ones have 128 bits. */
+export function wasmFunction<P extends string, L extends string, W extends string = never>(
+  name: string, parameters: readonly P[], locals: readonly L[], body: (locals: Locals<NoInfer<P | L | W>>) => Code, wide: readonly W[] = [],
+): WasmFunction {
+  const code = body(new Locals<P | L | W>([...parameters, ...locals, ...wide]))
+  return { name, parameterCount: parameters.length, localCount: locals.length, wideCount: wide.length, body: code }
+}
+
+/** The exports of a new instance of the module. Throws RangeError when there is no memory for it. */
+export function instantiate(module: Uint8Array): unknown {
+  return new WebAssembly.Instance(new WebAssembly.Module(module)).exports
 }
 
 /** The bytes of a module that exports the functions by name and its memory, of so many pages of 64 KiB at first, as `memory`. */
 export function wasmModule(functions: readonly WasmFunction[], pages: number): Uint8Array {
   const types = functions.map(({ parameterCount }) => [0x60, ...vector(new Array<number[]>(parameterCount).fill([I32])), 1, I32])
   const exports = functions.map(({ name }, index) => [...text(name), 0, ...unsigned(index)])
-  const bodies = functions.map(({ localCount, body }) => {
-    const code = [1, ...unsigned(localCount), I32, ...emit(body, []), END]
+  const bodies = functions.map(({ localCount, wideCount, body }) => {
+    const code = [2, ...unsigned(localCount), I32, ...unsigned(wideCount), V128, ...emit(body, []), END]
     return [...unsigned(code.length), ...code]
   })
   return Uint8Array.from([

@@ -3,6 +3,7 @@ import type { Clock } from "../runtime/clock.ts"
 import { type Disk, DiskError } from "../runtime/disk.ts"
 import type { Jobs } from "../runtime/jobs.ts"
 import { Buffer } from "../runtime/pure.ts"
+import type { CreateVectorGraph } from "../runtime/vector-graph.ts"
 import type { SegmentHold, StoreEvents } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
 import { RECORD_KIND } from "./log/commit-log-format.ts"
@@ -28,6 +29,8 @@ export interface StoreParts {
   readonly disk: Disk
   readonly clock: Clock
   readonly jobs: Jobs
+  /** Absent: searches compare all vectors, however many. */
+  readonly createVectorGraph?: CreateVectorGraph
   /** Of this node alone; made when it is missing. */
   readonly directory: string
   readonly hostId: string
@@ -41,7 +44,7 @@ export interface StoreParts {
  * Rejects with DataDirectoryError, CorruptFileError, UnknownTableError or DiskError.
  */
 export async function openStore(parts: StoreParts): Promise<Store> {
-  const { disk, clock, jobs, events } = parts
+  const { disk, clock, jobs, events, createVectorGraph = () => null } = parts
   const options: StoreOptions = { ...DEFAULT_STORE_OPTIONS, ...parts.options }
   const directory = await DataDirectory.open(disk, parts.directory, parts.hostId, parts.clusterName)
   try {
@@ -73,7 +76,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
       onSegment: () => clock.atTurnEnd(() => files.shortenLog()),
       onFailure: (error) => events.logFailed?.(error),
     })
-    const state = { disk, clock, jobs, events, options, directory, manifest, log, tables, space, tombstoneSpace, cache, pace }
+    const state = { disk, clock, jobs, createVectorGraph, events, options, directory, manifest, log, tables, space, tombstoneSpace, cache, pace }
     const files = new TableFiles(state)
     const owed = new Map<number, SegmentHold>()
     await replayCommitLog(disk, scanned, {

@@ -75,7 +75,7 @@ export class Store implements LocalStore {
     this.#files = files
     this.#replayHolds = replayHolds
     this.#failures = new ReadFailures(state)
-    this.#nearestReader = new NearestReader(state.clock)
+    this.#nearestReader = new NearestReader(state)
     this.#writes = new DerivedWrites(state, files, this.#failures)
     this.operations = new StoreOperations(state, files)
     this.entries = new ObservedEntries(state, this.#failures, (view) => this.#table(view, "a read of figures"))
@@ -235,6 +235,7 @@ export class Store implements LocalStore {
       const table = this.#tables.get(schema.id)
       if (table === undefined) this.#tables.set(schema.id, new TableStore(schema, this.#space, this.#state.tombstoneSpace))
       else if (table.schema !== schema) {
+        this.#nearestReader.altered(table, schema)
         table.setSchema(schema)
         this.#files.altered(table)
       }
@@ -249,7 +250,9 @@ export class Store implements LocalStore {
   }
 
   async truncate(table: TableId): Promise<void> {
-    await this.#files.truncate(this.#table(table, "a truncation"))
+    const store = this.#table(table, "a truncation")
+    this.#nearestReader.forget(store)
+    await this.#files.truncate(store)
   }
 
   async flush(table?: TableId): Promise<void> {
@@ -270,6 +273,7 @@ export class Store implements LocalStore {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#writes.largeDeletions.close()
+    for (const table of this.#tables.values()) this.#nearestReader.forget(table)
     await this.#files.close()
     await this.#log.close()
     for (const { sstables } of this.#tables.values()) for (const sstable of sstables) sstable.retire()

@@ -1,6 +1,6 @@
-// ORDER BY … ANN OF from the packed vectors of one node, against a sort of all rows in JavaScript, with many equal similarities; while
+// ORDER BY … ANN OF from the packed vectors of one node or several, against a sort of all rows in JavaScript, with many equal similarities; while
 // rows are overwritten, deleted, expire, and the node flushes, compacts, truncates and starts again.
-import { expect } from "vitest"
+import { expect, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
@@ -95,4 +95,48 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
   }
   // Otherwise all rows were named, and nothing is shown.
   expect(packed).toBeGreaterThan(20)
+})
+
+forSeeds("several nodes name the nearest rows, also when their replicas differ, and nobody reads the table", FILE, 2, async (seed) => {
+  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const random = cluster.simulation.random.child("statements")
+  const point = (): Vector => Array.from({ length: DIMENSION }, () => random.below(2001) - 1000)
+  const query = (text: string): Promise<string[]> => everyPage(cluster, 1 + random.below(3), text, CONSISTENCY.quorum, 0)
+  const factor = seed % 2 === 0 ? 1 : 3
+  await query(`CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+  await query(`CREATE TABLE app.t (k int PRIMARY KEY, e vector<float, ${DIMENSION}>) WITH read_repair = 'NONE'`)
+  await query("CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'euclidean'}")
+  await cluster.sleep(5000)
+  let deaf = 0
+  const reads = [1, 2, 3].map((node) => {
+    const { store } = cluster.node(node)
+    const apply = store.apply.bind(store)
+    store.apply = (...words) => (node === deaf ? store.lastPosition() : apply(...words))
+    return vi.spyOn(store, "read")
+  })
+  const model = new Map<number, Vector>()
+  for (let step = 1; step <= 300; step++) {
+    const [key, vector, isDeletion] = [random.below(150), point(), random.below(6) === 0]
+    // One of three replicas loses the write.
+    deaf = factor === 1 ? 0 : 1 + random.below(3)
+    const write = isDeletion ? `DELETE FROM app.t USING TIMESTAMP ${step}` : `UPDATE app.t USING TIMESTAMP ${step} SET e = [${vector.join()}]`
+    await everyPage(cluster, 1, `${write} WHERE k = ${key}`, CONSISTENCY.all, 0)
+    deaf = 0
+    if (isDeletion) model.delete(key)
+    else model.set(key, vector)
+    if (step % 20 !== 0) continue
+    const wanted = point()
+    const distance = (other: Vector): number => sum(wanted, other, (x, y) => (x - y) ** 2)
+    const limit = 1 + random.below(25)
+    const found = await query(`SELECT e FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT ${limit}`)
+    expect(found.map(vectorOf).map(distance), `step ${step}`).toEqual([...model.values()].map(distance).toSorted((a, b) => a - b).slice(0, limit))
+  }
+  const kinds = reads.flatMap(({ mock }) => mock.calls).filter(([{ table }]) => table.name === "t").map(([{ target }]) => target.kind)
+  expect(new Set(kinds)).toEqual(new Set(["partition"]))
+  // What is written while there is no index is found with the next one.
+  await query("DROP INDEX app.t_e_idx")
+  await query("INSERT INTO app.t (k, e) VALUES (999, [5000, 0, 0])")
+  await query("CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'euclidean'}")
+  await cluster.sleep(5000)
+  expect((await query("SELECT e FROM app.t ORDER BY e ANN OF [5000, 0, 0] LIMIT 1")).map(vectorOf)).toEqual([[5000, 0, 0]])
 })

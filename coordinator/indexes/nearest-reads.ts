@@ -1,87 +1,100 @@
-// Reads the rows whose vectors are nearest to one without reading all others, when this node alone can answer.
+// Reads the rows whose vectors are nearest to one without reading all others.
 //
-// 1. The store names rows by the vectors that it has packed (LocalStore.nearest): the nearest versions, some of which may have been
+// 1. Replicas name rows by the vectors that they have in memory (nearest-search.ts): the nearest versions, some of which may have been
 //    overwritten or deleted since, and a bound that no row beside them exceeds.
-// 2. These rows are read as they are now. Those above the bound are surely nearer than all that were not named.
+// 2. These rows are read as they are now, at the consistency level. Those above the bound are surely nearer than all that were not named.
 // 3. Are there as many as wanted, the answer is exact. Otherwise more are asked for, and in the end the table is read.
 import type { Consistency } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import type { LocalStore, NearestRows, RowSink } from "../../data/local-store.ts"
+import type { RowSink } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { isLiveCell } from "../../data/reconcile.ts"
 import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
-import type { Nearest } from "../../data/vector-similarity.ts"
+import type { NearPlace, Nearest } from "../../data/vector-similarity.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
+import { validateForRead } from "../cluster/consistency.ts"
 import { comparePartitions } from "../reads/merged-partition.ts"
+import type { ReadPath } from "../reads/read-path.ts"
 import { ResponseWriter, replayResponse } from "../reads/read-response.ts"
 import type { Completion } from "../requests/coordinator.ts"
+import type { EntrySearchDeps } from "./entry-search.ts"
 import { GroupSink } from "./group-sink.ts"
+import { searchReplicas } from "./nearest-search.ts"
 
 /** More than wanted are asked for, since some may be out of date. */
 const SPARE = 16
 const FACTOR = 8
 /** Rows that are read one by one at most. */
 const MOST_ROWS = 4000
-
-type Read = (command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion) => void
+const ROWS_AT_ONCE = 32
 
 export class NearestReads {
-  readonly #store: LocalStore
-  readonly #readAll: Read
+  readonly #parts: EntrySearchDeps
+  readonly #reads: ReadPath
 
-  /** `readAll`: of commands as if all rows were wanted. */
-  constructor(store: LocalStore, readAll: Read) {
-    this.#store = store
-    this.#readAll = readAll
+  constructor(parts: EntrySearchDeps, reads: ReadPath) {
+    this.#parts = parts
+    this.#reads = reads
   }
 
-  /** As Coordinator.read. REQUIRES: this node's answer satisfies the level for all rows. */
+  /** As Coordinator.read. REQUIRES: a command for the whole table. */
   read(command: ReadCommand, nearest: Nearest, consistency: Consistency, sink: RowSink, completion: Completion): void {
-    this.#find(command, nearest).then((rows) => {
+    validateForRead(consistency)
+    const { tracing } = this.#parts.deps.router
+    const { trace } = tracing
+    this.#find(command, nearest, consistency).then((rows) => {
       if (rows === null) {
-        this.#readAll(command, consistency, sink, completion)
+        tracing.run(trace, () => this.#reads.read(command, consistency, sink, completion))
         return
       }
       const group = new GroupSink(sink)
-      replayResponse(rows, group)
+      for (const { out } of rows) replayResponse(out.view(), group)
       group.close()
       completion.done(null)
     }).catch((error: unknown) => completion.done(clientErrorOf(error)))
   }
 
   /** The nearest rows, and perhaps others; null: all rows have to be read. */
-  async #find(command: ReadCommand, nearest: Nearest): Promise<Buffer | null> {
-    try {
-      for (let count = nearest.count + SPARE; count <= MOST_ROWS; count *= FACTOR) {
-        const found = (await this.#store.nearest?.(command.table.id, { ...nearest, count })) ?? null
-        if (found === null) return null
-        const rows = new NearRows(command, nearest, found.bound)
-        for (const place of sortedPlaces(command, found.places)) await this.#store.read(rowCommand(command, place), rows)
-        if (rows.near >= nearest.count || found.bound === Number.NEGATIVE_INFINITY) return rows.out.view()
-      }
-    } catch (error) {
-      // A damaged file: reading all rows meets it as well, and knows what to tell the client.
-      if (kindOfError(error) !== "expected") throw error
+  async #find(command: ReadCommand, nearest: Nearest, consistency: Consistency): Promise<NearRows[] | null> {
+    const { tracing } = this.#parts.deps.router
+    const { trace } = tracing
+    for (let count = nearest.count + SPARE; count <= MOST_ROWS; count *= FACTOR) {
+      const found = await tracing.run(trace, () => searchReplicas(this.#parts, command, { ...nearest, count }, consistency)).catch(unlessExpected)
+      if (found === null) return null
+      const places = sortedPlaces(command, found.places)
+      const read = (place: NearPlace): Promise<NearRows> =>
+        tracing.run(trace, () => this.#readRow(rowCommand(command, place), consistency, new NearRows(command, nearest, found.bound)))
+      const rows: NearRows[] = []
+      while (places.length > 0) rows.push(...(await Promise.all(places.splice(0, ROWS_AT_ONCE).map(read))))
+      if (rows.reduce((sum, { near }) => sum + near, 0) >= nearest.count || found.bound === Number.NEGATIVE_INFINITY) return rows
     }
     return null
   }
+
+  #readRow(command: ReadCommand, consistency: Consistency, into: NearRows): Promise<NearRows> {
+    return new Promise((resolve, reject) => {
+      this.#reads.read(command, consistency, into, { done: (error) => (error === null ? resolve(into) : reject(error)) })
+    })
+  }
 }
 
-type Place = NearestRows["places"][number]
+/** A damaged file: reading all rows meets it as well, and knows what to tell the client. */
+function unlessExpected(error: unknown): null {
+  if (kindOfError(error) !== "expected") throw error
+  return null
+}
 
-function rowCommand(command: ReadCommand, { token, key, clustering }: Place): ReadCommand {
+function rowCommand(command: ReadCommand, { token, key, clustering }: NearPlace): ReadCommand {
   const slices = clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
   return { ...command, target: { kind: "partition", token, key }, slices, after: null, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT }
 }
 
-/** In the order of the ring, each row once. */
-function sortedPlaces({ table }: ReadCommand, places: readonly Place[]): Place[] {
-  const compare = (a: Place, b: Place): number =>
-    comparePartitions(a.token, a.key, b.token, b.key) || table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length)
-  const sorted = places.toSorted(compare)
-  return sorted.filter((place, index) => index === 0 || compare(sorted[index - 1] as Place, place) !== 0)
+/** In the order of the ring. */
+function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): NearPlace[] {
+  return places.toSorted((a, b) =>
+    comparePartitions(a.token, a.key, b.token, b.key) || table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length))
 }
 
 /** Keeps the rows, and counts those that are nearer than the bound. */

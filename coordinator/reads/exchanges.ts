@@ -120,6 +120,8 @@ export class Exchanges {
     const snapshot = this.#view.snapshot()
     // Also of system.paxos, which has no owners: the source must know of the move.
     if (command.isBulk === true) return snapshot.epoch
+    // A search is of all ranges, and counts on the index: without it writes do not add their vectors.
+    if (command.namesOf !== undefined) return snapshot.epoch
     return Math.max(snapshot.placement(table.keyspace, token.high, token.low).since, tableEpoch(snapshot, table.id))
   }
 

@@ -5,9 +5,10 @@
 //   u32  nowSeconds
 //   u32  limit, u32 perPartitionLimit
 //   u8   flags           1: range (else one partition), 2: reversed, 4: slices given, 8: after given, 16: after has a clustering,
-//                        32: figures are wanted
+//                        32: figures are wanted, 128: names of the nearest rows are (nearest-response.ts)
 //   partition:  i64 token, u16 keySize, key
 //   range:      i64 start, i64 end
+//   [nearest]   u16 column, u32 count, u8 similarity, u32 dimension, f32 × dimension
 //   [after]     i64 token, u16 keySize, key, [u16 size, clustering]
 //   [slices]    u32 count, { u8 bounds (1: start inclusive, 2: end inclusive, 4: sizes are u32), u16 size, start, u16 size, end }
 //               each: a limit may be longer than any clustering
@@ -20,11 +21,12 @@ import { type ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
+import { type Nearest, SIMILARITIES, WantedVector } from "../../data/vector-similarity.ts"
 
 export const READ_FLAG = { digest: 1, bulk: 2 } as const
 
 const MAX_SHORT = 0xffff
-const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, figures: 32 } as const
+const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, figures: 32, nearest: 128 } as const
 
 export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, out: ByteWriter): void {
   const { table, target, slices, after } = command
@@ -36,7 +38,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   out.uint8(
     (target.kind === "range" ? FLAG.range : 0) | (command.reversed ? FLAG.reversed : 0) | (slices !== null ? FLAG.slices : 0) |
       (after !== null ? FLAG.after : 0) | (after !== null && after.clustering !== null ? FLAG.clustering : 0) |
-      (command.figures !== undefined ? FLAG.figures : 0),
+      (command.figures !== undefined ? FLAG.figures : 0) | (command.namesOf !== undefined ? FLAG.nearest : 0),
   )
   if (target.kind === "partition") {
     out.timestamp(target.token.high, target.token.low)
@@ -45,6 +47,7 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
     out.timestamp(target.range.start.high, target.range.start.low)
     out.timestamp(target.range.end.high, target.range.end.low)
   }
+  if (command.namesOf !== undefined) encodeNearest(command.namesOf, out)
   if (after !== null) {
     out.timestamp(after.token.high, after.token.low)
     sized(after.key, out)
@@ -79,6 +82,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
     (flags & FLAG.range) === 0
       ? { kind: "partition", token: decodeToken(reader), key: bytes(reader) }
       : { kind: "range", range: { start: decodeToken(reader), end: decodeToken(reader) } }
+  const namesOf = (flags & FLAG.nearest) === 0 ? undefined : decodeNearest(reader)
   const after =
     (flags & FLAG.after) === 0
       ? null
@@ -86,7 +90,23 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
   const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("level of figures")
   if (reader.remaining !== 0) reader.fail("the end of a read command")
-  return { table, nowSeconds, target, slices, reversed: (flags & FLAG.reversed) !== 0, limit, perPartitionLimit, after, figures }
+  return { table, nowSeconds, target, slices, reversed: (flags & FLAG.reversed) !== 0, limit, perPartitionLimit, after, namesOf, figures }
+}
+
+function encodeNearest({ column, count, wanted: { similarity, floats } }: Nearest, out: ByteWriter): void {
+  out.uint16(column)
+  out.uint32(count)
+  out.uint8(SIMILARITIES.indexOf(similarity))
+  out.uint32(floats.length)
+  for (const bits of new Uint32Array(floats.buffer)) out.uint32(bits)
+}
+
+function decodeNearest(reader: ByteReader): Nearest {
+  const column = reader.uint16("column")
+  const count = reader.uint32("rows to name")
+  const similarity = SIMILARITIES[reader.uint8("similarity")] ?? reader.fail("a similarity")
+  const dimension = reader.uint32("dimension")
+  return { column, count, wanted: new WantedVector(reader.bytes(4 * dimension, "vector"), dimension, similarity) }
 }
 
 function decodeSlices(reader: ByteReader): ClusteringSlice[] {

@@ -219,15 +219,6 @@ export class ReadPath {
     work.then(() => completion.done(null), (error: unknown) => this.#failHere(error, consistency, completion))
   }
 
-  /** This node's answer alone satisfies the level in all of the range. */
-  isRangeHere({ table, target }: ReadCommand, consistency: Consistency): boolean {
-    if (target.kind !== "range") return false
-    const snapshot = this.#view.snapshot()
-    if (snapshot.placement(table.keyspace, target.range.end.high, target.range.end.low) === LOCAL_PLACEMENT) return true
-    const ranges = snapshot.ranges(table.keyspace)
-    return ranges.length > 0 && ranges.every(({ placement }) => this.#isEnough(table.keyspace, placement, consistency))
-  }
-
   #readRange(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { table } = command
     const snapshot = this.#view.snapshot()

@@ -1,8 +1,8 @@
 // ORDER BY column ANN OF vector LIMIT n: the n rows whose vectors are nearest, by the similarity that the column's index
-// names. The answer is exact: every row that the WHERE clause leaves is compared, at the consistency level asked for.
+// names. Every row that comes is compared, at the consistency level asked for. Without a WHERE clause only rows come that the replicas
+// have named (coordinator/indexes/nearest-reads.ts).
 //
-// What is bad about it: without another index in the WHERE clause the whole table is read, unless the node that is asked has packed all
-// vectors and can answer alone (coordinator/indexes/nearest-reads.ts).
+// What is bad about it: with a WHERE clause every row that it leaves is read.
 import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import type { ColumnSchema, IndexSchema, TableSchema } from "../../data/schema.ts"

@@ -1,19 +1,16 @@
-// Finds the rows of a table whose vectors are nearest to one, in a cache of all vectors (tables/vector-cache.ts) that is made when it is
+// Finds the rows of a table whose vectors are nearest to one, in a cache of all vectors (vectors/vector-cache.ts) that is made when it is
 // first asked for.
 import type { NearestRows, RowSink } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { decodeRow } from "../../data/row-format.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { Nearest } from "../../data/vector-similarity.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, type Maybe } from "../../runtime/pure.ts"
 import type { TableStore } from "../tables/table-store.ts"
-import { NearestPlaces, VectorCache, type VectorSpace } from "../tables/vector-cache.ts"
-
-/** Of all tables of a node. */
-const MOST_BYTES = 256 << 20
-/** Chunks that are searched in one turn of the event loop: some milliseconds. */
-const CHUNKS_PER_TURN = 64
+import type { StoreState } from "../tables/store-state.ts"
+import { VectorCache, type VectorSpace } from "../vectors/vector-cache.ts"
 
 type ReadAll = (sink: RowSink) => Maybe<void>
 
@@ -26,22 +23,28 @@ export class NearestReader {
   /** Tables whose vectors were refused, in this generation. */
   readonly #refused = new WeakMap<TableStore, number>()
 
-  constructor(clock: Clock, mostBytes = MOST_BYTES) {
+  constructor({ clock, options, events, createVectorGraph }: StoreState) {
     this.#clock = clock
-    this.#space = { bytes: 0, mostBytes }
+    let hasFailed = false
+    this.#space = {
+      bytes: 0, mostBytes: options.vectorCacheBytes, exactFloats: options.exactVectorFloats,
+      createGraph: (dimension, metric) => (hasFailed ? null : createVectorGraph(dimension, metric)),
+      graphFailed: (cause) => {
+        hasFailed = true
+        events.failed?.(new Error(`a vector graph has failed, and searches compare all vectors from now on: ${String(cause)}`, { cause }))
+      },
+    }
   }
 
   /** As LocalStore.nearest; `readAll` reads all rows of the table. */
   async find(table: TableStore, nearest: Nearest, readAll: ReadAll): Promise<NearestRows | null> {
     const cache = await this.#cacheOf(table, nearest, readAll)
-    if (cache === null) return null
-    const found = new NearestPlaces(nearest.count)
-    for (let chunk = 0; chunk < cache.chunkCount; chunk++) {
-      if (chunk > 0 && chunk % CHUNKS_PER_TURN === 0) await new Promise<void>((resolve) => this.#clock.atTurnEnd(resolve))
-      cache.search(chunk, nearest.wanted, found)
-    }
-    const places = found.finish().map((index) => cache.place(index))
-    return cache.isWhole ? { places, bound: found.worst } : null
+    return cache?.search(nearest, () => new Promise((resolve) => this.#clock.atTurnEnd(resolve))) ?? null
+  }
+
+  /** The table is about to get this schema. Vectors are kept up only while the table has an index, and are of no use without theirs. */
+  altered(table: TableStore, schema: TableSchema): void {
+    if (table.vectors.length > 0 && indexesText(table.schema) !== indexesText(schema)) this.forget(table)
   }
 
   /** The table is gone, or so is its data. */
@@ -51,10 +54,10 @@ export class NearestReader {
     this.#tables.delete(table)
   }
 
-  async #cacheOf(table: TableStore, { column, wanted }: Nearest, readAll: ReadAll): Promise<VectorCache | null> {
-    const { generation, schema: { descriptor } } = table
-    let cache = table.vectors.find((each) => each.column === column)
-    if (cache !== undefined && !cache.fits(generation, descriptor)) {
+  async #cacheOf(table: TableStore, nearest: Nearest, readAll: ReadAll): Promise<VectorCache | null> {
+    const { generation } = table
+    let cache = table.vectors.find((each) => each.column === nearest.column)
+    if (cache !== undefined && !cache.fits(generation, nearest.wanted)) {
       const old = cache
       old.release()
       table.vectors = table.vectors.filter((each) => each !== old)
@@ -64,7 +67,7 @@ export class NearestReader {
     this.#tables.add(table)
     if (cache === undefined) {
       if (this.#refused.get(table) === generation) return null
-      cache = new VectorCache(column, wanted.floats.length, generation, descriptor, this.#space)
+      cache = new VectorCache(nearest, generation, this.#space)
       // From now on writes are added, so that none is missed while rows are read.
       table.vectors = [...table.vectors, cache]
       const filling = this.#fill(table, generation, cache, readAll)
@@ -93,6 +96,10 @@ export class NearestReader {
     const [oldest] = this.#tables
     if (oldest !== undefined && oldest !== table) this.forget(oldest)
   }
+}
+
+function indexesText({ indexes }: TableSchema): string {
+  return indexes.map(({ name, column }) => `${name} ${column.id}`).join()
 }
 
 /** Adds the vectors of all rows. */

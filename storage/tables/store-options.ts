@@ -37,6 +37,10 @@ export interface StoreOptions {
   readonly blockCacheBytes: number
   /** Decoded range tombstones of partitions that have very many, of all tables together. */
   readonly rangeTombstoneCacheBytes: number
+  /** Vectors of the columns that are searched, and their graphs. */
+  readonly vectorCacheBytes: number
+  /** A column with more floats than this, counting 32 more for each vector, is searched by a graph. */
+  readonly exactVectorFloats: number
   /** Never read a block in a way that blocks, if it can be told beforehand. Else only while the disk is slow. */
   readonly alwaysWaitForDisk: boolean
   /** Longer reads let others be served in between (read-run.ts). */
@@ -62,6 +66,9 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   // Half a million rows of 200 bytes; with it and a full memtable a node stays well under 700 MB.
   blockCacheBytes: 128 << 20,
   rangeTombstoneCacheBytes: 128 << 20,
+  vectorCacheBytes: 256 << 20,
+  // 30,000 vectors of 384 floats.
+  exactVectorFloats: 12_480_000,
   alwaysWaitForDisk: false,
   // Some milliseconds, and more than the pages that drivers ask for: those are read at one point in time.
   rowsPerShare: 10_000,

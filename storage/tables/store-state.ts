@@ -2,6 +2,7 @@
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { Jobs } from "../../runtime/jobs.ts"
+import type { CreateVectorGraph } from "../../runtime/vector-graph.ts"
 import type { StoreEvents } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { BlockCache } from "../sstable/block-cache.ts"
@@ -18,6 +19,7 @@ export interface StoreState {
   readonly disk: Disk
   readonly clock: Clock
   readonly jobs: Jobs
+  readonly createVectorGraph: CreateVectorGraph
   readonly events: StoreEvents
   readonly options: StoreOptions
   readonly directory: DataDirectory

@@ -1,0 +1,52 @@
+// Asks replicas to name the rows whose vectors are nearest: as many of each range as the consistency level needs, each node once.
+//
+// A merged row has the vector of one of its replicas. So a row that nobody names is not nearer than the highest of their bounds.
+import { type Consistency, UnavailableError } from "../../cql/errors.ts"
+import type { NearestRows } from "../../data/local-store.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
+import type { NearPlace, Nearest } from "../../data/vector-similarity.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import { readNearest } from "../reads/nearest-response.ts"
+import { chooseReplicas } from "../reads/read-replicas.ts"
+import type { EntrySearchDeps } from "./entry-search.ts"
+
+/** Each row is named once. Null: some replica cannot tell, or is missing. Rejects with what this node's store throws. */
+export async function searchReplicas(
+  parts: EntrySearchDeps, command: ReadCommand, nearest: Nearest, consistency: Consistency,
+): Promise<NearestRows | null> {
+  const { view, latency } = parts
+  const { keyspace } = command.table
+  const nodes = new Set<NodeId>()
+  for (const { placement } of view.snapshot().ranges(keyspace)) {
+    const replicas = chooseReplicas(view, latency, keyspace, placement.read, consistency)
+    if (replicas instanceof UnavailableError) return null
+    for (const node of replicas.contacts) nodes.add(node)
+  }
+  const answers = await Promise.all([...nodes].map((node) => ask(parts, node, command, nearest, consistency)))
+  return answers.length > 0 && answers.every((answer) => answer !== null) ? unite(answers, nearest.count) : null
+}
+
+async function ask(
+  { deps, exchanges }: EntrySearchDeps, node: NodeId, command: ReadCommand, nearest: Nearest, consistency: Consistency,
+): Promise<NearestRows | null> {
+  if (node === deps.self) return (await deps.store.nearest?.(command.table.id, nearest)) ?? null
+  const response = await new Promise<Buffer | undefined>((resolve) => {
+    exchanges.start({ ...command, namesOf: nearest }, consistency, { required: 1, contacts: [node], spares: [] }, false, {
+      exchanged: ({ answers }, error) => resolve(error === null ? answers[0]?.bytes : undefined),
+    })
+  })
+  return response === undefined ? null : readNearest(response)
+}
+
+/** The nearest `count` rows of all answers. */
+function unite(answers: readonly NearestRows[], count: number): NearestRows {
+  const rows = new Map<string, NearPlace>()
+  for (const place of answers.flatMap(({ places }) => places).toSorted((a, b) => b.similarity - a.similarity)) {
+    const name = `${place.key.toString("hex")} ${place.clustering.toString("hex")}`
+    if (!rows.has(name)) rows.set(name, place)
+  }
+  const places = [...rows.values()]
+  const leftOut = places[count]?.similarity ?? Number.NEGATIVE_INFINITY
+  return { places: places.slice(0, count), bound: Math.max(leftOut, ...answers.map(({ bound }) => bound)) }
+}

@@ -1,0 +1,37 @@
+// What a replica answers to a read that asks it to name the nearest rows (ReadCommand.namesOf). Big-endian.
+//
+//   f64  bound      as NearestRows has it
+//   then for each row: f64 similarity, i64 token, u16 keySize, key, u16 size, clustering
+//
+// Nothing at all: the replica cannot tell. Versions: the transport's handshake fixes them. 1: this one.
+import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import type { LocalStore, NearestRows } from "../../data/local-store.ts"
+import type { TableId } from "../../data/schema.ts"
+import { type NearPlace, type Nearest, decodePlace, encodePlace } from "../../data/vector-similarity.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+
+/** Asks the store, and writes its answer. */
+export async function writeNearest(store: LocalStore, table: TableId, nearest: Nearest, out: ByteWriter): Promise<void> {
+  const rows = (await store.nearest?.(table, nearest)) ?? null
+  if (rows === null) return
+  writeDouble(rows.bound, out)
+  for (const { similarity, token, key, clustering } of rows.places) {
+    writeDouble(similarity, out)
+    encodePlace(token, key, clustering, out)
+  }
+}
+
+/** Throws CorruptionError. */
+export function readNearest(response: Buffer): NearestRows | null {
+  if (response.length === 0) return null
+  const reader = new ByteReader(response)
+  const bound = reader.bytes(8, "bound").readDoubleBE()
+  const places: NearPlace[] = []
+  while (reader.remaining > 0) places.push(decodePlace(reader, reader.bytes(8, "similarity").readDoubleBE()))
+  return { places, bound }
+}
+
+function writeDouble(value: number, out: ByteWriter): void {
+  const at = out.grow(8)
+  out.buffer.writeDoubleBE(value, at)
+}

@@ -1,0 +1,60 @@
+// Vector graphs by USearch, each in a worker thread of its own (usearch-worker.ts). The package is optional: docs/vectors.md.
+import { createRequire } from "node:module"
+import { Worker } from "node:worker_threads"
+import type { Neighbour, VectorGraph, VectorMetric } from "../vector-graph.ts"
+import { moduleUrl } from "./real-jobs.ts"
+import type { GraphAnswer, GraphOrder, GraphShape } from "./usearch-worker.ts"
+
+/** Null: the package is not installed. */
+export function createUsearchGraph(dimension: number, metric: VectorMetric): VectorGraph | null {
+  try {
+    createRequire(import.meta.url).resolve("usearch")
+  } catch {
+    return null
+  }
+  return new UsearchGraph({ dimension, metric })
+}
+
+class UsearchGraph implements VectorGraph {
+  readonly #worker: Worker
+  readonly #waiting = new Map<number, PromiseWithResolvers<readonly Neighbour[]>>()
+  #lastId = 0
+  #failure: Error | null = null
+
+  constructor(shape: GraphShape) {
+    this.#worker = new Worker(moduleUrl("./usearch-worker.ts", import.meta.url), { workerData: shape })
+    this.#worker.on("message", ({ id, neighbours }: GraphAnswer) => {
+      this.#waiting.get(id)?.resolve(neighbours)
+      this.#waiting.delete(id)
+    })
+    this.#worker.on("error", (error: Error) => this.#fail(error))
+    this.#worker.on("exit", () => this.#fail(new Error("the thread of a vector graph has ended")))
+    this.#worker.unref()
+  }
+
+  async add(floats: Float32Array): Promise<void> {
+    await this.#ask({ kind: "add", id: ++this.#lastId, floats })
+  }
+  search(floats: Float32Array, count: number): Promise<readonly Neighbour[]> {
+    return this.#ask({ kind: "search", id: ++this.#lastId, floats, count })
+  }
+  close(): void {
+    this.#fail(new Error("the vector graph was closed"))
+    // It ends itself, between two calls of the native module.
+    this.#worker.postMessage({ kind: "close" } satisfies GraphOrder, [])
+  }
+
+  #ask(order: Exclude<GraphOrder, { kind: "close" }>): Promise<readonly Neighbour[]> {
+    if (this.#failure !== null) return Promise.reject(this.#failure)
+    const answer = Promise.withResolvers<readonly Neighbour[]>()
+    this.#waiting.set(order.id, answer)
+    this.#worker.postMessage(order, [])
+    return answer.promise
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error
+    for (const { reject } of this.#waiting.values()) reject(this.#failure)
+    this.#waiting.clear()
+  }
+}
