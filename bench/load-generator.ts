@@ -22,14 +22,17 @@ const ERRORS_TOLD = 3
 const load = JSON.parse(process.argv[2]!) as Load
 const addresses = [load.address, ...(load.others ?? []).map(({ address }) => address)]
 const pids = load.pid === undefined ? [] : [load.pid, ...(load.others ?? []).map(({ pid }) => pid)]
-/** A prepared statement has the same id everywhere. */
-let statement = Buffer.alloc(0)
-for (const address of addresses) {
-  const setup = await CqlConnection.connect(address, load.port)
-  statement = Buffer.from(await setup.prepare(load.query))
-  setup.close()
+const templates: RequestTemplate[] = []
+for (const { query, values } of [load, ...(load.inTurnWith ?? [])]) {
+  // A prepared statement has the same id everywhere.
+  let statement = Buffer.alloc(0)
+  for (const address of addresses) {
+    const setup = await CqlConnection.connect(address, load.port)
+    statement = Buffer.from(await setup.prepare(query))
+    setup.close()
+  }
+  templates.push(new RequestTemplate(statement, values, load.consistency ?? 1))
 }
-const template = new RequestTemplate(statement, load.values, load.consistency ?? 1)
 
 const latencies = new Latencies()
 const limit = load.count ?? Number.POSITIVE_INFINITY
@@ -53,7 +56,7 @@ class FastConnection {
   #isErrorBody = false
 
   constructor(address: string, onReady: () => void) {
-    this.#out = Buffer.allocUnsafeSlow(template.size * load.outstanding)
+    this.#out = Buffer.allocUnsafeSlow(Math.max(...templates.map(({ size }) => size)) * load.outstanding)
     const connect: (options: TcpNetConnectOpts & ConnectionOptions) => Socket = load.isEncrypted === true ? connectTls : createConnection
     this.#socket = connect({
       host: address, port: load.port, noDelay: true, rejectUnauthorized: false,
@@ -89,7 +92,7 @@ class FastConnection {
   issue(sentMs: number): void {
     const stream = this.#free.pop()!
     this.#sentMs[stream] = sentMs
-    issued++
+    const template = templates[issued++ % templates.length]!
     const micros = ++timestampMicros
     const high = Math.floor(micros / 2 ** 32)
     if (this.#outLength + template.size > this.#out.length) this.#flush()

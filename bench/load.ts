@@ -2,14 +2,19 @@
 import { spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
 
-export interface Load {
-  readonly address: string
-  readonly port: number
+export interface Statement {
   readonly query: string
   /** One per bind marker: see request-template.ts. */
   readonly values: string
+}
+
+export interface Load extends Statement {
+  readonly address: string
+  readonly port: number
   /** By TLS, with any certificate. REQUIRES: the port takes plain connections too, for PREPARE. */
   readonly isEncrypted?: boolean
+  /** More statements; all are sent in turn. */
+  readonly inTurnWith?: readonly Statement[]
   readonly connections: number
   /** Requests in flight per connection. */
   readonly outstanding: number

@@ -5,13 +5,16 @@ const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<un
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),
   join: async (args) => (await import("./join.ts")).benchJoin(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),
+  peers: async (args) => (await import("./peers.ts")).benchPeers(args),
   protocol: async () => (await import("./protocol.ts")).benchProtocol(),
   security: async (args) => (await import("./security.ts")).benchSecurity(args),
   restart: async (args) => (await import("./restart.ts")).benchRestart(args),
   scale: async (args) => (await import("./scale.ts")).benchScale(args),
   simulator: async () => (await import("./simulator.ts")).benchSimulator(),
+  soak: async (args) => (await import("./soak.ts")).benchSoak(args),
   start: async () => (await import("./start.ts")).benchStart(3),
   storage: async (args) => (await import("./storage.ts")).benchStorage(args),
+  vectors: async (args) => (await import("./vectors.ts")).benchVectors(args),
   views: async (args) => (await import("./views.ts")).benchViews(args),
 }
 

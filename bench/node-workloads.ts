@@ -1,18 +1,15 @@
 // What the benchmark of one node runs: statements, values (request-template.ts), and shapes of load, which are connections x
 // requests in flight on each.
+import type { Load, Statement } from "./load.ts"
 
-export interface Workload {
+export interface Workload extends Statement, Pick<Load, "inTurnWith"> {
   readonly name: string
-  readonly query: string
-  readonly values: string
   readonly shapes: readonly string[]
   /** Loaded before, once. */
   readonly fill?: Fill
 }
 
-export interface Fill {
-  readonly query: string
-  readonly values: string
+export interface Fill extends Statement {
   readonly count: number
 }
 
@@ -26,15 +23,22 @@ const SLICE_PARTITIONS = 1000
 export const ROW_BYTES = 7 * 4 + 10 + 4 + 5 * 34
 
 /** `count` different rows, one after the other. */
-export function rowsInOrder(count: number): Fill {
-  return { query: `INSERT INTO bench.rows ${INSERT}`, values: `s${count},i1,${TEXTS}`, count }
+export function rowsInOrder(count: number, table = "rows"): Fill {
+  return { query: `INSERT INTO bench.${table} ${INSERT}`, values: `s${count},i1,${TEXTS}`, count }
+}
+
+export function writeRow(keys: number): Statement {
+  return { query: `INSERT INTO bench.rows ${INSERT}`, values: `k${keys},i1,${TEXTS}` }
+}
+export function readRow(keys: number, table = "rows"): Statement {
+  return { query: `SELECT * FROM bench.${table} WHERE pk = ? AND ck = ?`, values: `k${keys},i1` }
 }
 
 export function workloads(keys: number): Workload[] {
   const moving = `k${keys}`
   return [
-    { name: "write", query: `INSERT INTO bench.rows ${INSERT}`, values: `k${keys},i1,${TEXTS}`, shapes: ["8x128", "8x16", "128x1"] },
-    { name: "read", query: "SELECT * FROM bench.rows WHERE pk = ? AND ck = ?", values: `k${keys},i1`, shapes: ["8x128", "8x16", "128x1"], fill: rowsInOrder(keys) },
+    { name: "write", ...writeRow(keys), shapes: ["8x128", "8x16", "128x1"] },
+    { name: "read", ...readRow(keys), shapes: ["8x128", "8x16", "128x1"], fill: rowsInOrder(keys) },
     {
       name: "slice", query: "SELECT * FROM bench.wide WHERE pk = ?", values: `k${SLICE_PARTITIONS}`, shapes: ["8x16"],
       fill: { query: `INSERT INTO bench.wide ${INSERT}`, values: `k${SLICE_PARTITIONS},i${SLICE_ROWS},${TEXTS}`, count: 6 * SLICE_ROWS * SLICE_PARTITIONS },
@@ -53,4 +57,33 @@ export const SCHEMA: readonly string[] = [
     const [table, key] = view.split(" ")
     return `CREATE MATERIALIZED VIEW bench.${table}_by_${key} AS SELECT * FROM bench.${table} WHERE ${key} IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (${key}, pk)`
   }),
+]
+
+/** What is compared with peers besides; needs MORE_SCHEMA too. `coldKeys`: rows of a table that is larger than the caches. */
+export function moreWorkloads(keys: number, coldKeys: number): Workload[] {
+  const shapes = ["8x16"]
+  const fill = rowsInOrder(keys)
+  const write = writeRow(keys)
+  const five = Array.from({ length: 5 }, () => write)
+  const batch = (kind: string): Statement => ({
+    query: `BEGIN ${kind} ${five.map(({ query }) => query).join("; ")} APPLY BATCH`, values: five.map(({ values }) => values).join(),
+  })
+  return [
+    { name: "mixed", ...write, inTurnWith: [readRow(keys)], shapes, fill },
+    { name: "conditional", query: "UPDATE bench.rows SET c0 = ? WHERE pk = ? AND ck = ? IF EXISTS", values: `b34,k${keys},i1`, shapes, fill },
+    { name: "counter", query: "UPDATE bench.counts SET n = n + 1 WHERE pk = ?", values: `k${keys}`, shapes },
+    { name: "logged-batch", ...batch("BATCH"), shapes },
+    { name: "unlogged-batch", ...batch("UNLOGGED BATCH"), shapes },
+    { name: "scan", query: `SELECT * FROM bench.rows WHERE token(pk) > token(?) LIMIT ${SLICE_ROWS}`, values: `k${keys}`, shapes, fill },
+    {
+      name: "view-read", query: "SELECT * FROM bench.one_by_k1 WHERE k1 = ?", values: `k${keys}`, shapes,
+      fill: { query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)", values: `s${keys},k${keys},b34,b34,b34`, count: keys },
+    },
+    { name: "cold-read", ...readRow(coldKeys, "cold"), shapes, fill: rowsInOrder(coldKeys, "cold") },
+  ]
+}
+
+export const MORE_SCHEMA: readonly string[] = [
+  "CREATE TABLE bench.cold (pk text, ck int, c0 text, c1 text, c2 text, c3 text, c4 text, PRIMARY KEY (pk, ck))",
+  "CREATE TABLE bench.counts (pk text PRIMARY KEY, n counter)",
 ]

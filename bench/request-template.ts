@@ -4,6 +4,7 @@
 // Values, comma separated, one per bind marker:
 //   kN  text key "u000000000" at random out of N        sN  the same, one after the other
 //   iN  int at random below N                           bL  text of L characters, different ones in turn
+import { randomInt } from "node:crypto"
 import { HEADER_BYTES, OPCODE, frame, int32 } from "./cql-connection.ts"
 
 /** Frames with different texts, so that compression does not get the same row over and over. */
@@ -26,8 +27,8 @@ export class RequestTemplate {
   readonly #timestampAt: number
   #variant = 0
   #sequence = 0
-  /** xorshift32: Math.random costs three times as much. */
-  #random = 0x9e3779b9
+  /** xorshift32: Math.random costs three times as much. With a fixed seed each run would find the keys of the last in the caches. */
+  #random = randomInt(1, 2 ** 30)
 
   constructor(id: Buffer, values: string, consistency: number) {
     for (let variant = 0; variant < VARIANTS; variant++) this.#variants.push(this.#frame(id, values === "" ? [] : values.split(","), consistency, variant === 0))

@@ -19,7 +19,7 @@ import { inDirectory } from "./storage-measure.ts"
 
 const OPTIONS = {
   gigabytes: { type: "string", default: "5" }, rows: { type: "string", default: "400000" },
-  unflushed: { type: "string", default: "150000" }, address: { type: "string", default: "127.0.86.1" },
+  unflushed: { type: "string", default: "150000" }, address: { type: "string", default: "127.64.1.1" },
 } as const
 const NOT_COMPACTED = "ALTER TABLE bench.rows WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}"
 const KEY = "u000000007"

@@ -1,4 +1,4 @@
-// One node of a real Apache Cassandra, to compare answers with.
+// One node of a real Apache Cassandra, to compare answers or speed with.
 //
 // Its jars come from Maven Central (org.apache.cassandra:cassandra-all with all it needs, through the `mvn` command) into
 // node_modules/.cache, or from the directory that CASSANDRA_JARS names; its data goes to a temporary directory. It listens
@@ -11,8 +11,7 @@ import { connect } from "../../simulation/client/socket-client.ts"
 
 export const CASSANDRA_VERSION = process.env["CASSANDRA_VERSION"] ?? "5.0.6"
 const CACHE = join(import.meta.dirname, "../../node_modules/.cache", `cassandra-${CASSANDRA_VERSION}`)
-const HEAP = "1G"
-const START_TIMEOUT_MS = 120_000
+const START_TIMEOUT_MS = 300_000
 const STOP_TIMEOUT_MS = 20_000
 
 /** Packages of the JDK that Cassandra reaches into. */
@@ -24,6 +23,17 @@ const OPENS = [
   "java.lang.module", "jdk.internal.loader", "jdk.internal.ref", "jdk.internal.reflect", "jdk.internal.math", "jdk.internal.module", "jdk.internal.util.jar",
   "sun.nio.ch", "java.io", "java.nio", "java.util.concurrent", "java.util", "java.util.concurrent.atomic", "java.lang",
 ].map((name) => `java.base/${name}`)
+
+/** What differs with what it is started for: lines of cassandra.yaml, options of the JVM. */
+interface Tuning {
+  readonly settings: readonly string[]
+  readonly java: readonly string[]
+}
+
+const QUICK_TO_START: Tuning = {
+  settings: ["commitlog_segment_size: 8MiB"],
+  java: ["-Xms1G", "-Xmx1G", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dcassandra.unsafesystem=true"],
+}
 
 export class Cassandra {
   readonly address: string
@@ -37,14 +47,33 @@ export class Cassandra {
   }
 
   /** Resolves when it answers. */
-  static async start(address: string, logins = false): Promise<Cassandra> {
+  static start(address: string, logins = false): Promise<Cassandra> {
+    return Cassandra.#start(address, logins, QUICK_TO_START)
+  }
+
+  /** The same for benchmarks: with the optimizing compiler, G1 and memtables off the heap. `heap` as -Xmx takes it. */
+  static startForSpeed(address: string, heap: string): Promise<Cassandra> {
+    return Cassandra.#start(address, false, {
+      settings: ["commitlog_segment_size: 32MiB", "memtable_allocation_type: offheap_objects"],
+      java: [
+        `-Xms${heap}`, `-Xmx${heap}`, "-XX:+UseG1GC", "-XX:+ParallelRefProcEnabled", "-XX:MaxTenuringThreshold=2", "-XX:MaxGCPauseMillis=300",
+        "-XX:InitiatingHeapOccupancyPercent=70", "-XX:+AlwaysPreTouch", "-XX:+PerfDisableSharedMem",
+      ],
+    })
+  }
+
+  get pid(): number {
+    return this.#process.pid as number
+  }
+
+  static async #start(address: string, logins: boolean, tuning: Tuning): Promise<Cassandra> {
     const jars = findJars()
     const directory = mkdtempSync(join(tmpdir(), "cassandra-"))
     mkdirSync(join(directory, "conf"))
-    writeFileSync(join(directory, "conf/cassandra.yaml"), settings(directory, address, logins))
+    writeFileSync(join(directory, "conf/cassandra.yaml"), settings(directory, address, logins, tuning))
     writeFileSync(join(directory, "conf/logback.xml"), logging(directory))
     const output = openSync(join(directory, "out.txt"), "a")
-    const process = spawn("java", javaArguments(directory, jars), { stdio: ["ignore", output, output], cwd: directory })
+    const process = spawn("java", [...tuning.java, ...javaArguments(directory, jars)], { stdio: ["ignore", output, output], cwd: directory })
     const cassandra = new Cassandra(address, directory, process)
     try {
       await cassandra.#answers()
@@ -113,12 +142,12 @@ const LOGINS = [
 ]
 
 /** Everything CQL can do is switched on; what only makes it slow to start is off. */
-function settings(directory: string, address: string, logins: boolean): string {
+function settings(directory: string, address: string, logins: boolean, tuning: Tuning): string {
   const data = join(directory, "data")
   return `${[
     "cluster_name: oracle", "num_tokens: 16", "allocate_tokens_for_local_replication_factor: 3", ...(logins ? LOGINS : ["authenticator: AllowAllAuthenticator", "authorizer: AllowAllAuthorizer"]),
     "role_manager: CassandraRoleManager", "partitioner: org.apache.cassandra.dht.Murmur3Partitioner", "disk_failure_policy: stop", "commit_failure_policy: stop",
-    "commitlog_sync: periodic", "commitlog_sync_period: 10000ms", "commitlog_segment_size: 8MiB", `data_file_directories: [ ${data}/data ]`, `commitlog_directory: ${data}/commitlog`,
+    "commitlog_sync: periodic", "commitlog_sync_period: 10000ms", ...tuning.settings, `data_file_directories: [ ${data}/data ]`, `commitlog_directory: ${data}/commitlog`,
     `hints_directory: ${data}/hints`, `saved_caches_directory: ${data}/saved_caches`, `cdc_raw_directory: ${data}/cdc_raw`,
     `seed_provider: [ { class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [ { seeds: "${address}:7000" } ] } ]`,
     `listen_address: ${address}`, `rpc_address: ${address}`, "storage_port: 7000", "native_transport_port: 9042", "start_native_transport: true", "endpoint_snitch: SimpleSnitch",
@@ -136,13 +165,13 @@ function javaArguments(directory: string, jars: string): string[] {
   const agent = readdirSync(jars).find((name) => /^jamm-.*\.jar$/.test(name))
   if (agent === undefined) throw new Error(`no jamm jar in ${jars}`)
   return [
-    `-Xms${HEAP}`, `-Xmx${HEAP}`, "-Xss256k", "-XX:+UseSerialGC", "-Djdk.attach.allowAttachSelf=true",
+    "-Xss256k", "-Djdk.attach.allowAttachSelf=true",
     ...EXPORTS.flatMap((name) => ["--add-exports", `${name}=ALL-UNNAMED`]), ...OPENS.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
     "--add-opens", "jdk.management/com.sun.management.internal=ALL-UNNAMED",
     `-Dcassandra.config=file://${directory}/conf/cassandra.yaml`, `-Dlogback.configurationFile=file://${directory}/conf/logback.xml`, `-Dcassandra.logdir=${directory}`,
     `-Dcassandra.storagedir=${directory}/data`,
     // Schema changes are most of its work otherwise: nobody needs them after it has ended.
-    "-Dcassandra.test.flush_local_schema_changes=false", "-Dcassandra.unsafesystem=true", "-XX:TieredStopAtLevel=1",
+    "-Dcassandra.test.flush_local_schema_changes=false",
     "-Dcassandra.skip_wait_for_gossip_to_settle=0", "-Dcassandra.ring_delay_ms=1000", "-Dcassandra.superuser_setup_delay_ms=0",
     `-javaagent:${join(jars, agent)}`, "-cp", `${directory}/conf:${jars}/*`, "org.apache.cassandra.service.CassandraDaemon",
   ]

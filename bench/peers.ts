@@ -1,0 +1,131 @@
+// One node beside one of Apache Cassandra, with the bare protocol server as the ceiling. Prints a table and writes a chart, both
+// with machine, versions and commit. Needs what cluster-tests/oracle/cassandra.ts needs.
+//
+//   npm run bench -- peers [--only write,read] [--shapes 8x16] [--seconds 5] [--rounds 3] [--most-warm-ups 24] [--keys 200000]
+//     [--cold-keys 2900000] [--heap 4G] [--chart peers.svg]
+//
+// For each workload: both servers run it until their rates stand still; then rounds in which they take turns at being first, of which
+// medians count; then both get 80 % of Cassandra's rate in an open loop, for the latencies.
+import { execFileSync } from "node:child_process"
+import { writeFileSync } from "node:fs"
+import { availableParallelism, cpus, loadavg, totalmem } from "node:os"
+import { parseArgs } from "node:util"
+import { CASSANDRA_VERSION, Cassandra } from "../cluster-tests/oracle/cassandra.ts"
+import { barChart } from "./bar-chart.ts"
+import { type Load, type LoadResult, runLoad } from "./load.ts"
+import { MORE_SCHEMA, SCHEMA, type Workload, moreWorkloads, workloads } from "./node-workloads.ts"
+import { median, printTable } from "./report.ts"
+import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode } from "./server-process.ts"
+
+const OPTIONS = {
+  only: { type: "string" }, shapes: { type: "string" }, seconds: { type: "string", default: "5" }, rounds: { type: "string", default: "3" },
+  "most-warm-ups": { type: "string", default: "24" }, keys: { type: "string", default: "200000" },
+  // Five times the block cache of 128 MiB.
+  "cold-keys": { type: "string", default: "2900000" },
+  heap: { type: "string", default: "4G" }, chart: { type: "string", default: "peers.svg" },
+} as const
+/** A rate stands still when so many runs in a row lie within this factor. */
+const STEADY_RUNS = 3
+const STEADY_SPREAD = 1.1
+const LATENCY_SHARE = 0.8
+const SERIES = ["Belvedere", "Cassandra", "bare protocol"] as const
+
+type Servers = Readonly<Record<"ours" | "peer" | "bare", ServerProcess>>
+type Shaped = Omit<Load, "address" | "port">
+type Figure = Awaited<ReturnType<typeof compare>>
+
+export async function benchPeers(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS })
+  const keys = Number(values.keys)
+  const chosen = choose([...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))], values.only)
+  const caption = circumstances(values.heap)
+  const seconds = Number(values.seconds)
+  const figures: Figure[] = []
+  await withServers(values.heap, async (servers) => {
+    for (const { name, shapes, fill, ...statements } of chosen) {
+      if (fill !== undefined) for (const server of [servers.ours, servers.peer]) await fillOn(server, fill)
+      for (const shape of values.shapes?.split(",") ?? shapes) {
+        const [connections, outstanding] = shape.split("x").map(Number) as [number, number]
+        const load = { ...statements, connections, outstanding, seconds, warmSeconds: seconds / 5 }
+        figures.push(await compare(`${name} ${shape}`, servers, load, Number(values.rounds), Number(values["most-warm-ups"])))
+        console.log(JSON.stringify(figures.at(-1)))
+      }
+    }
+  })
+  console.log(caption.join("\n"))
+  printTable(figures)
+  const groups = figures.map((figure) => ({
+    label: `${figure.workload}${figure.warm === "yes" ? "" : " (not warm)"}`, values: SERIES.map((series) => figure[series]),
+  }))
+  writeFileSync(values.chart, barChart(["Requests per second; each workload has its own scale", ...caption], SERIES, groups))
+}
+
+function choose(all: readonly Workload[], only: string | undefined): readonly Workload[] {
+  return only?.split(",").map((wanted) => {
+    const workload = all.find(({ name }) => name === wanted)
+    if (workload === undefined) throw new Error(`no workload ${wanted}; there are ${all.map(({ name }) => name).join(", ")}`)
+    return workload
+  }) ?? all
+}
+
+async function withServers(heap: string, run: (servers: Servers) => Promise<void>): Promise<void> {
+  const cassandra = await Cassandra.startForSpeed("127.64.3.2", heap)
+  let ours: ServerProcess | undefined
+  let bare: ServerProcess | undefined
+  try {
+    ours = await startNode("127.64.3.1", null)
+    bare = await startBareServer(null)
+    const peer = runningServer(`${cassandra.address}:9042:${cassandra.pid}`)
+    for (const server of [ours, peer]) await createBenchKeyspace(server, [...SCHEMA, ...MORE_SCHEMA])
+    await run({ ours, peer, bare })
+  } finally {
+    await Promise.all([cassandra.stop(), ours?.stop(), bare?.stop()])
+  }
+}
+
+async function fillOn({ target }: ServerProcess, fill: NonNullable<Workload["fill"]>): Promise<void> {
+  const { errors } = await runLoad({ ...target, ...fill, connections: 8, outstanding: 8, seconds: 0, warmSeconds: 0 })
+  if (errors > 0) console.error(`${errors} of ${fill.count} rows may be missing at ${target.address}`)
+}
+
+async function compare(workload: string, { ours, peer, bare }: Servers, load: Shaped, rounds: number, mostWarmUps: number) {
+  const areWarm = [await warm(ours, load, mostWarmUps), await warm(peer, load, mostWarmUps)]
+  const results: (LoadResult & { readonly server: ServerProcess })[] = []
+  for (let round = 0; round < rounds; round++) {
+    for (const server of round % 2 === 0 ? [ours, peer, bare] : [peer, ours, bare]) {
+      results.push({ server, ...(await runLoad({ ...server.target, ...load })) })
+    }
+  }
+  const of = (wanted: ServerProcess): LoadResult[] => results.filter(({ server }) => server === wanted)
+  const rate = (server: ServerProcess): number => median(of(server).map(({ requestsPerSecond }) => requestsPerSecond))
+  const cpuUs = (server: ServerProcess): number => median(of(server).map(({ serverAllUs }) => serverAllUs ?? Number.NaN))
+  const open = { ...load, rate: LATENCY_SHARE * rate(peer) }
+  const [oursOpen, peerOpen] = [await runLoad({ ...ours.target, ...open }), await runLoad({ ...peer.target, ...open })]
+  const errors = [[...of(ours), oursOpen], [...of(peer), peerOpen]].map((runs) => runs.reduce((sum, run) => sum + run.errors, 0))
+  return {
+    workload, Belvedere: rate(ours), Cassandra: rate(peer), "bare protocol": rate(bare),
+    "CPU us": cpuUs(ours), "Cassandra's us": cpuUs(peer), "CPU ratio": cpuUs(peer) / cpuUs(ours),
+    "p99 ms at 80 %": oursOpen.p99Ms, "Cassandra's ms": peerOpen.p99Ms, errors: errors.join(" / "), warm: areWarm.every(Boolean) ? "yes" : "no",
+  }
+}
+
+/** False: the rate still moved after so many runs. */
+async function warm({ target }: ServerProcess, load: Shaped, mostRuns: number): Promise<boolean> {
+  const rates: number[] = []
+  while (rates.length < mostRuns) {
+    rates.push((await runLoad({ ...target, ...load })).requestsPerSecond)
+    const last = rates.slice(-STEADY_RUNS)
+    if (last.length === STEADY_RUNS && Math.max(...last) < STEADY_SPREAD * Math.min(...last)) return true
+  }
+  return false
+}
+
+function circumstances(heap: string): string[] {
+  const firstLine = (command: string, ...words: string[]): string =>
+    execFileSync(command, words, { cwd: import.meta.dirname, encoding: "utf8" }).split("\n")[0] as string
+  return [
+    `${availableParallelism()} cores of ${cpus()[0]?.model}, ${Math.round(totalmem() / 2 ** 30)} GiB, load ${loadavg()[0]?.toFixed(1)} at the start`,
+    `Belvedere ${firstLine("git", "describe", "--always", "--dirty")} on Node.js ${process.version}`,
+    `Cassandra ${CASSANDRA_VERSION} on ${firstLine("java", "--version")}, heap ${heap}`,
+  ]
+}
