@@ -15,6 +15,16 @@ export function cpuTime(pid: number): CpuTime {
   return { mainUs: ticks(`/proc/${pid}/task/${pid}/stat`) * US_PER_TICK, allUs: ticks(`/proc/${pid}/stat`) * US_PER_TICK }
 }
 
+/** Whether some thread runs or waits for a core. On a busy machine little CPU time does not mean little work. */
+export function isRunnable(pid: number): boolean {
+  try {
+    return readdirSync(`/proc/${pid}/task`).some((thread) => fields(`/proc/${pid}/task/${thread}/stat`)[0] === "R")
+  } catch {
+    // A thread ended meanwhile.
+    return true
+  }
+}
+
 export function residentMiB(pid: number): number {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) / 1024
 }

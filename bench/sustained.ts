@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs"
 import { runLoad } from "./load.ts"
 import { SCHEMA, ROW_BYTES, rowsInOrder } from "./node-workloads.ts"
-import { cpuTime, residentMiB, writtenBytes } from "./process-cpu.ts"
+import { cpuTime, isRunnable, residentMiB, writtenBytes } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
 
@@ -54,7 +54,7 @@ export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise
   for (let waitedMs = 0; waitedMs < limitMs && quiet < 2; waitedMs += SETTLE_POLL_MS) {
     await new Promise((resolve) => setTimeout(resolve, SETTLE_POLL_MS))
     const now = cpuTime(pid).allUs
-    quiet = now - before < SETTLE_POLL_MS * 1000 * IDLE_SHARE ? quiet + 1 : 0
+    quiet = now - before < SETTLE_POLL_MS * 1000 * IDLE_SHARE && !isRunnable(pid) ? quiet + 1 : 0
     before = now
   }
 }

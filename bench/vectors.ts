@@ -19,7 +19,7 @@ const NETWORK = "127.64.2"
 const LATENT = 24
 const LIMIT = 10
 const RECALL_SEARCHES = 30
-const WRITES_AT_ONCE = 200
+const WRITES_AT_ONCE = 64
 const LONGEST_BUILD_MS = 3_600_000
 const SEARCH = `SELECT id FROM bench.items ORDER BY embedding ANN OF ? LIMIT ${LIMIT}`
 

@@ -71,7 +71,7 @@ function checkVectorOptions(type: CqlType, options: Readonly<Record<string, stri
   const given = VECTOR_OPTIONS.filter((key) => options[key] !== undefined)
   if (given.length === 0) return
   if (type.kind !== "vector") throw new InvalidRequestError(`CQL type ${typeName(type)} cannot have vector options`)
-  // Exact results need no such parameters: Cassandra refuses them too unless they are switched on.
+  // The parameters of graphs are fixed: Cassandra refuses these too unless they are switched on.
   if (options["maximum_node_connections"] !== undefined) {
     throw new InvalidRequestError("Maximum node connections cannot be set without enabling SAI_VECTOR_ALLOW_CUSTOM_PARAMETERS")
   }
