@@ -12,6 +12,7 @@ import { NODE_REPORTS } from "./reports/node-reports.ts"
 import type { ReportParts } from "./reports/report-parts.ts"
 import { TABLE_REPORTS } from "./reports/table-reports.ts"
 import { VIEW_OPERATIONS, type ViewParts } from "./views/view-operations.ts"
+import { isHiddenView } from "../data/shown-table.ts"
 
 export interface OperationParts extends ReportParts, RepairParts, ViewParts {
   readonly members: MemberParts
@@ -111,7 +112,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 /** A table as a snapshot is told of it. */
 export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable {
   const keyspace = schema.keyspaces.get(table.keyspace)
-  return { id: table.id, createStatement: keyspace === undefined ? null : tableElement(keyspace, table).text(true) }
+  return { id: table.id, createStatement: keyspace === undefined || isHiddenView(table) ? null : tableElement(keyspace, table).text(true) }
 }
 
 /** The tables named, `keyspace` alone: all of it, neither: all of the user's. */

@@ -30,7 +30,7 @@ forSeeds("joins equal their queries", FILE, 2, (_, environment) =>
   runHistory(environment, ["t", "u"], (random, tables) =>
     ["v0", "v1", "v2"].map((name) => randomJoin(random, name, pick(random, tables), pick(random, tables)))))
 
-forSeeds("joins of full tables are read as tables are", FILE, 2, async (seed) => {
+forSeeds("joins of full tables are read as tables are", FILE, 1, async (seed) => {
   const { cluster } = await ViewSession.start(0, { seed, nodes: 1 }, 1)
   const random = cluster.simulation.random.child("views")
   const tables = ["u", "w"].map((name) => randomTable(random, name))

@@ -46,7 +46,9 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
     if (refusal !== null) throw new InvalidRequestError(refusal)
   }
   const { compiler, expression } = compile(node, table)
-  if (compiler.aggregates.length > 0) throw new InvalidRequestError(`Aggregate functions are not allowed here ${got}: select them in a view with GROUP BY`)
+  if (compiler.aggregates.length > 0) {
+    throw new InvalidRequestError(`Aggregate functions are not allowed here ${got}: select them in a view with GROUP BY`)
+  }
   return expression.type
 }
 
@@ -54,7 +56,9 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
 export function refusalOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
-  if (node.kind === "cellAttribute") return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and ask for it when the view is read`
+  if (node.kind === "cellAttribute") {
+    return `Materialized views cannot keep ${node.attribute}() ${got}: select the column, and ask for it when the view is read`
+  }
   if (node.kind === "constant" && NAMED_ZONE.test(node.text)) {
     return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100`
   }

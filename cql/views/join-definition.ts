@@ -31,7 +31,9 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   const unjoinedKey = scope.columns.filter((each) => each.column.position >= 0 && !pairs.some((pair) => pair[each.side] === each))
   const unmatched = unjoinedKey.filter(({ side }) => side === "right")
   if (join.isOuter && unmatched.length > 0) {
-    throw new InvalidRequestError(`LEFT JOIN needs the whole primary key of its right table in ON (missing ${namesOf(unmatched)}): add it, or use JOIN`)
+    throw new InvalidRequestError(
+      `LEFT JOIN needs the whole primary key of its right table in ON (missing ${namesOf(unmatched)}): add it, or use JOIN`,
+    )
   }
   const refuse = (rule: string): never => {
     const key = [`(${namesOf(pairs.map(({ left }) => left))})`, ...unjoinedKey.map(({ fullName }) => fullName)].join(", ")

@@ -130,7 +130,8 @@ class NestedLoop {
       const isAll = slices === null && clustering === null
       const known = isAll ? this.#allRight : null
       const limit = Math.min(this.#room, MAX_ROWS)
-      const rows = known ?? (yield { ...this.#readOf(partition), table, slices, after: clustering === null ? null : { ...partition, clustering }, limit })
+      const after = clustering === null ? null : { ...partition, clustering }
+      const rows = known ?? (yield { ...this.#readOf(partition), table, slices, after, limit })
       for (const { row } of rows) this.#emit(partition, left, row)
       if (isAll && rows.length === 0) {
         if (join.isOuter) this.#emit(partition, left, null)

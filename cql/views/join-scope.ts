@@ -41,10 +41,17 @@ export class JoinScope {
 
   /** `written`: a name as the parser gives it, qualified or not. Throws InvalidRequestError. */
   find(written: string): JoinColumn {
-    const [found, other] = this.columns.filter(({ side, column }) => [column.name, this.aliases[side] + QUALIFIER_MARK + column.name].includes(written))
+    const [found, other] = this.columns.filter(({ side, column }) =>
+      [column.name, this.aliases[side] + QUALIFIER_MARK + column.name].includes(written))
     const text = written.split(QUALIFIER_MARK).map(quoteIdentifier).join(".")
-    if (found === undefined) throw new InvalidRequestError(`Undefined column name ${text} in the join of ${this.tables.left.name} and ${this.tables.right.name}`)
-    if (other !== undefined) throw new InvalidRequestError(`Column name ${text} is ambiguous: write ${found.fullName} or ${other.fullName}`)
+    if (found === undefined) {
+      throw new InvalidRequestError(
+        `Undefined column name ${text} in the join of ${this.tables.left.name} and ${this.tables.right.name}`,
+      )
+    }
+    if (other !== undefined) {
+      throw new InvalidRequestError(`Column name ${text} is ambiguous: write ${found.fullName} or ${other.fullName}`)
+    }
     return found
   }
 
@@ -57,7 +64,9 @@ export class JoinScope {
   qualify(expression: Selectable): Selectable {
     return replaceNodes(expression, (node) => {
       if (node.kind === "column") return columnNode(this.find(node.name).fullName)
-      if (node.kind !== "field" || node.operand.kind !== "column" || !Object.values(this.aliases).includes(node.operand.name)) return null
+      if (node.kind !== "field" || node.operand.kind !== "column" || !Object.values(this.aliases).includes(node.operand.name)) {
+        return null
+      }
       return columnNode(this.find(node.operand.name + QUALIFIER_MARK + node.field).fullName)
     })
   }

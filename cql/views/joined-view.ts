@@ -33,9 +33,12 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   checkTables(input)
   const scope = new JoinScope(input.left, input.right, join)
   const definition = joinDefinition(statement, join, scope)
-  const [left, right] = SIDES.map((side) => input.buildSide(sideStatement(input, scope, definition, side), side)) as [TableDescriptor, TableDescriptor]
+  const build = (side: JoinSide): TableDescriptor => input.buildSide(sideStatement(input, scope, definition, side), side)
+  const [left, right] = [build("left"), build("right")]
   if ([left, right].some(({ view }) => (view?.equalForms?.joined.length ?? 0) > 0)) {
-    throw new InvalidRequestError("Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column")
+    throw new InvalidRequestError(
+      "Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column",
+    )
   }
   const isRightStored = !repeatsTable(right, scope.tables.right)
   const { columns, origins, apart } = shownColumns(scope, definition, { left, right }, userFunctionNames(input.schema, left.keyspace))
@@ -52,7 +55,8 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
       from: fromCql(join, scope),
       on: definition.partitionKey.map((pair) => `${pair.left.fullName} = ${pair.right.fullName}`).join(" AND "),
       columns,
-      origins: origins.map((each) => (each.side === "left" || isRightStored ? each : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId })),
+      origins: origins.map((each) =>
+        (each.side === "left" || isRightStored ? each : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId })),
       apart,
     },
   }
@@ -62,11 +66,15 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
 
 function checkTables({ statement, left, right }: JoinInput): void {
   if (isGrouped(statement)) {
-    throw new InvalidRequestError("A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read")
+    throw new InvalidRequestError(
+      "A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read",
+    )
   }
   for (const { name, view, compact } of [left, right]) {
     if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
-    if (compact === true) throw new InvalidRequestError(`Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`)
+    if (compact === true) {
+      throw new InvalidRequestError(`Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`)
+    }
   }
 }
 
@@ -89,7 +97,8 @@ function sideStatement({ statement, join }: JoinInput, scope: JoinScope, definit
     where,
     selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
     primaryKey: { partitionKey, clustering: clustering.map(({ expression }) => qualifiedCql(expression)) },
-    clusteringOrder: clustering.flatMap(({ expression, descending }) => (descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }])),
+    clusteringOrder: clustering.flatMap(({ expression, descending }) =>
+      (descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }])),
     properties: statement.properties.filter(({ name }) => side === "left" || name !== "id"),
   }
 }
@@ -130,7 +139,8 @@ function shownColumns(
     }
     // Also a column of a side's key, which has no cell to tell its write time.
     const type = checkedType(expression, scope.both, userFunctions)
-    const sources = columnsIn(expression).map((each) => show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }))
+    const sources = columnsIn(expression).map((each) =>
+      show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }))
     const computed = { ...computationOf(expression, scope.both), sources }
     columns.push({ id: columns.length, name, type: isMultiCell(type) ? freeze(type) : type, ...regular, hidden: null, computed })
   }

@@ -66,7 +66,8 @@ function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boo
   if (base.statics.length > 0 && compared.every(({ kind }) => kind === "partition_key")) return false
   // A filter finds 1.50 by 1.5; a partition key, here or in the table, does not.
   const goesByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
-    keyFormOf(type) !== null && typeName(type) !== "boolean" && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
+    keyFormOf(type) !== null && typeName(type) !== "boolean" &&
+    (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
   return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes)
 }
 

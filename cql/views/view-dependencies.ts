@@ -41,7 +41,9 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
   for (const { name, view } of views) {
     if (view?.written === undefined || view.join !== undefined || view.whereClause === "" || !isFollowing(view.written.from)) continue
     if (!parseWhere(new TokenStream(view.whereClause)).some((relation) => "column" in relation && relation.column === column)) continue
-    throw new InvalidRequestError(`Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`)
+    throw new InvalidRequestError(
+      `Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`,
+    )
   }
 }
 
@@ -63,7 +65,9 @@ export function checkTypeChange(keyspace: KeyspaceDescriptor, type: TypeDescript
       node.kind === "field" ? renamed.includes(node.field) : renamed.length > 0 && (node.kind === "udt" || node.kind === "map"))
     const showsFields = ofKeys.some((node) => node.kind === "function" && /json|mask_default/.test(node.name.name))
     if (losesField || showsFields || keys.some(uses)) {
-      throw new InvalidRequestError(`Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${name} computes a column from its fields`)
+      throw new InvalidRequestError(
+        `Cannot alter user type ${keyspace.name}.${type.name}: materialized view ${name} computes a column from its fields`,
+      )
     }
   }
 }

@@ -48,7 +48,9 @@ export function twoColumns(view: string, name: string): InvalidRequestError {
 
 function checkPlain({ selectable, alias, text }: Selector): void {
   if (alias !== null) throw new InvalidRequestError(`Cannot use aliases when defining a materialized view (got ${text} AS ${alias})`)
-  if (selectable.kind !== "column") throw new InvalidRequestError(`Can only select columns by name when defining a materialized view (got ${text})`)
+  if (selectable.kind !== "column") {
+    throw new InvalidRequestError(`Can only select columns by name when defining a materialized view (got ${text})`)
+  }
 }
 
 function writtenView(from: TableSchema, selectors: readonly Selector[]): WrittenView | null {
