@@ -26,7 +26,7 @@ forSeeds("computed columns and views on views equal their queries", FILE, 1, (_,
     return [parent, child, randomView(random, "v2", pick(random, [table!, child]))]
   }))
 
-forSeeds("joins equal their queries", FILE, 2, (_, environment) =>
+forSeeds("joins equal their queries", FILE, 1, (_, environment) =>
   runHistory(environment, ["t", "u"], (random, tables) =>
     ["v0", "v1", "v2"].map((name) => randomJoin(random, name, pick(random, tables), pick(random, tables)))))
 

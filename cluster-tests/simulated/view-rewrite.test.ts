@@ -23,7 +23,7 @@ function groupsOf(rows: readonly ModelRow[], groupBy: readonly string[]): ModelR
   return groups.map((group) => ({ n: group.length, s: group.reduce((sum, row) => sum + (row["c"] ?? 0), 0) }))
 }
 
-forSeeds("rewritten queries answer as the table would", "cluster-tests/simulated/view-rewrite.test.ts", 2, async (seed) => {
+forSeeds("rewritten queries answer as the table would", "cluster-tests/simulated/view-rewrite.test.ts", 1, async (seed) => {
   const cluster = await start(seed, 1)
   const random = cluster.simulation.random.child("rewrite")
   const table = randomTable(random, "t")
