@@ -5,14 +5,15 @@ import type { QueryOptions } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/paging-state.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
-import { buildStatus } from "../cluster/build-status.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
-import { isCatchingUp } from "../views/view-state.ts"
+import { buildState, isCatchingUp } from "../views/view-state.ts"
 import type { TraceSession } from "./tracing.ts"
 
 /** The plan of a view; null: the table's own. Throws InvalidRequestError when only a view could answer and none may. */
-export function chooseRewrite({ rewrites, refusal }: Rewriting, options: QueryOptions, snapshot: Snapshot, trace: TraceSession | null): ReadPlan | null {
+export function chooseRewrite(
+  { rewrites, refusal }: Rewriting, options: QueryOptions, snapshot: Snapshot, trace: TraceSession | null,
+): ReadPlan | null {
   const reasons: string[] = []
   for (const rewrite of rewrites) {
     const { keyspace, name } = rewrite.plan.table
@@ -29,14 +30,16 @@ export function chooseRewrite({ rewrites, refusal }: Rewriting, options: QueryOp
   return null
 }
 
-function obstacleOf({ plan: { table: view }, covers }: ViewRewrite, { values, pagingState, consistency }: QueryOptions, snapshot: Snapshot): string | null {
+function obstacleOf(
+  { plan: { table: view }, covers }: ViewRewrite, { values, pagingState, consistency }: QueryOptions, snapshot: Snapshot,
+): string | null {
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the rows that are asked for"
   // The table and its views have their rows in different orders.
   if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
   if (!isImmediate(view)) return "it is not refreshed immediately"
   if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
-  for (const node of snapshot.nodes.keys()) if (buildStatus(snapshot, view, node) !== "SUCCESS") return "it is being built"
+  if (buildState(snapshot, view) !== "built") return "it is being built"
   return levelObstacle(view, consistency)
 }
 
