@@ -13,7 +13,7 @@
 // What is bad about it: the whole content is written for every change; fine for what a schema weighs.
 import { Buffer, crc32 } from "../runtime/pure.ts"
 import { CorruptionError } from "../data/bytes.ts"
-import type { Disk, DiskDone } from "../runtime/disk.ts"
+import { type Disk, type DiskDone, DiskError } from "../runtime/disk.ts"
 
 const MAGIC = 0x42565354
 const VERSION = 1
@@ -54,6 +54,22 @@ export function readStateFile(disk: Disk, path: string): unknown {
   } finally {
     file.close()
   }
+}
+
+/** By its first bytes. False for a directory, and for whatever else cannot be read. */
+export function isStateFile(disk: Disk, path: string): boolean {
+  const head = Buffer.alloc(4)
+  try {
+    const file = disk.readFile(path)
+    try {
+      file.readNow(head, 0)
+    } finally {
+      file.close()
+    }
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+  }
+  return head.readUInt32BE(0) === MAGIC
 }
 
 /** Resolves once the new content is durable. REQUIRES: one write of the same file at a time. */

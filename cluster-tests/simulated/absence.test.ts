@@ -138,7 +138,7 @@ test.each(["is an old copy", "has been away"])("a node takes its own place when 
   await cluster.restart(3)
   for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 3, table, CONSISTENCY.one)).toEqual(firstRows(6))
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
-  expect(disk.list(`node3/superseded-${hostId}`)).toContain("data")
+  expect(disk.list(`node3/superseded-${hostId}`)).toEqual(expect.arrayContaining(["data", "age", "dirty", "identity"]))
 })
 
 test("an old copy that is the only replica of something does not serve, however often it is started", async () => {

@@ -9,11 +9,11 @@ import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../config.ts"
 import type { Identity } from "../identity.ts"
-import { makeDurableDirectory, readStateFile, syncDirectory, writeStateFile } from "../state-file.ts"
+import { isStateFile, makeDurableDirectory, readStateFile, syncDirectory, writeStateFile } from "../state-file.ts"
 
 const NOTE = "superseded"
-/** What belongs to the host id. Whatever else lies in the directory stays: logs, captured changes, an operator's files. */
-const OWN_FILES = ["metadata", "metadata.log", "data", "hints", "age", "absences", "copied", "rebuilding", "repairs", "scrub", "dirty"]
+/** What belongs to the host id, with all state files. The rest stays: logs, captured changes, an operator's files. */
+const OWN_FILES = ["metadata", "metadata.log", "data", "hints"]
 
 interface Note {
   readonly hostId: string
@@ -49,8 +49,10 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig): Promis
   if ((readStateFile(disk, `${directory}/identity`) as Identity | null)?.hostId === note.hostId) {
     const aside = asideOf(directory, note)
     await makeDurableDirectory(disk, aside)
-    for (const names of [OWN_FILES, ["identity"]]) {
-      for (const name of names) if (disk.exists(`${directory}/${name}`)) disk.rename(`${directory}/${name}`, `${aside}/${name}`)
+    const isOwn = (name: string): boolean => OWN_FILES.includes(name) || isStateFile(disk, `${directory}/${name}`)
+    const own = disk.list(directory).filter((name) => name !== NOTE && name !== "identity" && isOwn(name))
+    for (const names of [own, ["identity"]]) {
+      for (const name of names) disk.rename(`${directory}/${name}`, `${aside}/${name}`)
       await syncDirectory(disk, aside)
       await syncDirectory(disk, directory)
     }
