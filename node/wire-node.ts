@@ -306,7 +306,8 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
     isLeader: () => metadata.isLeader, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
-    owes: async () => views.pending > 0 || [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
+    owesViews: () => views.pending > 0,
+    owes: async () => [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
   })
   const viewParts = wireViewWork(base, cluster, storage, coordinator)
   const functions = functionContext(base)

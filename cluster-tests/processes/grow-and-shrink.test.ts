@@ -1,4 +1,5 @@
 // A cluster grows from three nodes and shrinks to three again while a driver reads and writes at QUORUM. Its default policies hide all of it.
+// With GROW_TO the table has a view, the first node loses its disk at the end, and times are printed.
 //
 //   GROW_TO=6 GROW_ROWS=200000 npx vitest run cluster-tests/processes/grow-and-shrink.test.ts
 import { Client, types } from "cassandra-driver"
@@ -9,6 +10,7 @@ import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
 const MOST = Number(process.env["GROW_TO"] ?? 4)
 const ROWS = Number(process.env["GROW_ROWS"] ?? 2000)
+const IS_WHOLE = process.env["GROW_TO"] !== undefined
 const WRITERS = 4
 
 /** Writes rows and reads them back until it is told to end. */
@@ -52,21 +54,34 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
   const first = addressAfter(FIRST_ADDRESS, 140)
   const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])
   const client = new Client({ contactPoints: [`${first}:9042`], localDataCenter: "datacenter1", queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 } })
-  const cluster = async (...words: readonly string[]): Promise<void> => expect(await belvedere("cluster", ...words, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
+  const cluster = async (...words: readonly string[]): Promise<void> => {
+    const startedMs = performance.now()
+    expect(await belvedere("cluster", ...words, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
+    if (IS_WHOLE) console.log(`${words.join(" ")}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`)
+  }
+  let load: Load | undefined
   try {
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
     await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
+    if (IS_WHOLE) await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t PRIMARY KEY (v, id)")
     for (let id = 0; id < ROWS; id += 50) await Promise.all(Array.from({ length: 50 }, (_, index) => insert(client, id + index)))
-    const load = new Load(client)
+    load = new Load(client)
     for (let node = 4; node <= MOST; node++) await cluster("add")
     for (let node = 2; node <= MOST - 2; node++) await cluster("remove", `node${node}`)
     await load.end()
     expect(load.errors).toEqual([])
+    if (IS_WHOLE) {
+      await cluster("replace", "node1")
+      const rows = async (table: string): Promise<string[]> =>
+        (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()).sort()
+      await expect.poll(() => rows("by_v"), { timeout: 60_000, interval: 1000 }).toEqual(await rows("t"))
+    }
     const { rowLength } = await client.execute("SELECT id FROM ks.t", [], { consistency: types.consistencies.all })
     expect(rowLength).toBe(load.written)
     const { out } = await belvedere("cluster", "status", "--data", directory.path)
     expect(out.match(/running/g)).toHaveLength(3)
   } finally {
+    await load?.end()
     await client.shutdown()
     launched.process.kill("SIGTERM")
     await launched.exit

@@ -138,3 +138,10 @@ test("a scan that a whole move overtakes misses no row", async () => {
   await cluster.restart(3)
   expect((await cluster.wait(scan)).rows).toHaveLength(40)
 })
+
+test("a node leaves although it never ceases to owe views something", async () => {
+  const cluster = await start(2, 1, ROWS)
+  vi.spyOn(cluster.node(2).views, "pending", "get").mockReturnValue(1)
+  await decommission(cluster, 2)
+  expect(await rowsOf(cluster, 1, "by_v")).toEqual(firstRows(ROWS))
+})

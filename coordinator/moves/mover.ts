@@ -19,6 +19,7 @@ import type { CopierDeps, CopyFigures } from "./table-copy.ts"
 const LOOK_EVERY_MS = 500
 const RETRY_MS = 1000
 const PAUSE_MS = 50
+const VIEWS_PATIENCE_MS = 30_000
 
 export interface MoverOptions extends CopierDeps {
   readonly self: NodeId
@@ -26,8 +27,9 @@ export interface MoverOptions extends CopierDeps {
   readonly liveness: Liveness
   /** This node leads the metadata log. */
   isLeader(): boolean
-  /** What this node has for others that are up: view entries, hints, logged batches. */
+  /** What this node has for others that are up: hints, logged batches. */
   owes(): Promise<boolean>
+  owesViews(): boolean
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
   /** Removes all of the table that lies outside of the ranges. */
@@ -161,7 +163,11 @@ export class Mover {
 
   /** Resolves when this node has nothing more for others. */
   async handOver(goesOn = (): boolean => !this.#isStopped): Promise<void> {
-    while (goesOn() && (await this.#options.owes())) await this.#options.clock.sleep(PAUSE_MS)
+    const { clock, owes, owesViews } = this.#options
+    // Under load something is always owed to views. What is left is mended by the scrub that follows every move.
+    const untilMs = clock.monotonicMs() + VIEWS_PATIENCE_MS
+    while (goesOn() && owesViews() && clock.monotonicMs() < untilMs) await clock.sleep(PAUSE_MS)
+    while (goesOn() && (await owes())) await clock.sleep(PAUSE_MS)
   }
 
   /**
