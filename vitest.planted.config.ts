@@ -5,7 +5,14 @@ import { VIEW_FLAWS } from "./cluster-tests/planted/view-flaws.ts"
 
 // `PLANTED_BUG=name vitest run --config vitest.planted.config.ts FILE`: tests on a program with that bug, up to the first that fails.
 const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS])
+const isStruck = (id: string): boolean => id.endsWith(`/${bug.file}`)
 export default defineConfig({
-  plugins: [{ name: "planted bug", enforce: "pre", transform: (source, id) => (id.endsWith(`/${bug.file}`) ? planted(bug, source) : null) }],
+  plugins: [{
+    name: "planted bug",
+    enforce: "pre",
+    transform: (source, id) => (isStruck(id) ? planted(bug, source) : null),
+    // Transformed files are cached on disk by their source, and the next run would get this run's bug.
+    configureVitest: ({ defineCacheKeyGenerator }) => defineCacheKeyGenerator(({ id }) => (isStruck(id) ? false : undefined)),
+  }],
   test: { pool: "forks", maxWorkers: 1, bail: 1, testTimeout: 300_000, hookTimeout: 300_000 },
 })

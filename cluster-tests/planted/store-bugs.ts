@@ -25,6 +25,6 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "early-purge", scenario: "tombstone-outlives-compaction", symptom: /but got 1/, file: "storage/tables/purge-fence.ts",
-    right: "gcBefore: readAtSeconds - gcGraceSeconds", wrong: "gcBefore: readAtSeconds - gcGraceSeconds / 1000",
+    right: "readAtSeconds - gcGraceSeconds", wrong: "readAtSeconds - gcGraceSeconds / 1000",
   },
 ]

@@ -1,35 +1,35 @@
 // Known flaws of materialized views in Cassandra and ScyllaDB, each as the wrong line that would give ours the same.
 import type { PlantedBug } from "./planted-bug.ts"
 
-/** `test`: the file that catches it, and a part of the test's name. */
+/** `test`: the file that catches it, and a pattern for the names of the tests to run. */
 export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [string, string?] })[] = [
   // 1. One liveness for many unselected columns.
   {
     name: "one-liveness", file: "data/view-entry.ts",
     right: "cell.column !== shape.witness && isLiveCell(cell, nowSeconds))\n}",
     wrong: "shape.selectedColumns.has(cell.column) && isLiveCell(cell, nowSeconds))\n}",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 2. Cells newer than the marker survive a change of the key.
   {
     name: "cells-survive-key-change", file: "data/view-entry.ts",
     right: "if (!hasContext(row, shape, context)) continue",
     wrong: "",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 3. A merge of tombstones that depends on the order.
   {
     name: "unassociative-merge", file: "data/view-entry.ts",
     right: "deletion = strongerDeletion(deletion, row.deletion)",
     wrong: "deletion = row.deletion ?? deletion",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 4. A new TTL does not remove the view row.
   {
     name: "ttl-update-ignored", file: "data/view-entry.ts",
     right: "compareCells(cell, greatest) > 0",
     wrong: "compareCells(cell, greatest) > 0 && cell.ttlSeconds === 0",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 5. LIMIT and pages count hidden rows.
   {
@@ -43,14 +43,14 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     name: "filter-left-untold", file: "data/view-entry.ts",
     right: "[existing?.row ?? null, incoming.row, merged.row]",
     wrong: "[merged.row]",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 7. Several new key columns leave ghosts at mixed keys.
   {
     name: "mixed-keys-untold", file: "data/view-entry.ts",
     right: "shape.newKeys.length > 1 && existing !== null",
     wrong: "false",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 8. A crash leaves the base written and the view not.
   {
@@ -155,13 +155,13 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     name: "loser-untold", file: "data/view-entry.ts",
     right: "keyValue(incoming.row, null, column)",
     wrong: "keyValue(merged.row, null, column)",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
   // 23. Rows whose key has expired stay as ghosts.
   {
     name: "expired-key-shown", file: "data/view-entry.ts",
     right: "liveValue(entry, contextColumn, nowSeconds)",
     wrong: "liveValue(entry, contextColumn, 0)",
-    test: ["data/view-entry.test.ts"],
+    test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
 ]
