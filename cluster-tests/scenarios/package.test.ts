@@ -108,7 +108,7 @@ test("the examples run as a user's own files, and the declarations fit them", as
   expect(await node(bin, "scenario", "node_modules/belvedere/scenarios/hints.txt")).toContain(": ok")
   writeFileSync(join(folder, "wrong.mts"), 'import { startCluster } from "belvedere"\n// @ts-expect-error\nstartCluster({ nodes: "3" })\n')
   const options = "--noEmit --strict --checkJs --skipLibCheck --module nodenext --types node".split(" ")
-  await node(join(ROOT, "node_modules/.bin/tsc"), ...options, "wrong.mts", "vitest.test.mjs", "seats.mjs")
+  await node(join(ROOT, "node_modules/.bin/tsc"), ...options, "--typeRoots", join(ROOT, "node_modules/@types"), "wrong.mts", "vitest.test.mjs", "seats.mjs")
 })
 
 test("an installed node flushes in its worker, and an installed cluster finds the data", async () => {
