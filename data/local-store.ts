@@ -177,7 +177,9 @@ export interface ScrubStore {
    * so: merging would leave that in them. REQUIRES: no message is under way that could bring a row back (F3).
    */
   replace(view: TableId, rows: readonly RowReplacement[]): Promise<number>
-  /** Rises when something is written to the table. From 0 at each start. */
+  /** How many of the table's files have been left aside since the start, because they cannot be read. */
+  filesAside(table: TableId): number
+  /** Rises when something is written to the table, or lost. From 0 at each start. */
   changes(table: TableId): number
   /**
    * The 4,096ths of the ring, numbered in token order, in which the table was written since the call that gave `mark`; and a new mark.

@@ -147,7 +147,7 @@ function openSSTables(
         table.sstables.push(SSTable.open(directory.disk, number, sstablePath(directory.tablePath(id), number), cache, pace))
       } catch (error) {
         if (leftAside === null || !(error instanceof CorruptFileError || error instanceof DiskError)) throw error
-        table.hasFilesAside = true
+        table.filesAside++
         leftAside(error)
       }
     }

@@ -120,6 +120,20 @@ test("an incremental repair reads only ranges that were written since the last o
   expect(Math.max(...counts)).toBe(1)
 })
 
+test("an incremental repair brings back what a replica has lost with a file that it cannot read", async () => {
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
+  const configure = () => ({ tokensPerNode: 2, storage })
+  const cluster = await startMembers({ seed: 2, nodes: 2, factor: 2, rows: 6, configure, onError: () => undefined })
+  const table = cluster.table("ks", "t")
+  await repair(cluster)
+  await operate(cluster, 2, "flush", { keyspace: "ks" })
+  cluster.simulation.disk(2).failNext("read", "EIO", `tables/${table.id}/`)
+  await rowsOf(cluster, 2, "t", CONSISTENCY.one).catch(() => undefined)
+  expect(await cluster.contents(2, table)).toHaveLength(0)
+  await repair(cluster)
+  expect(await cluster.contents(2, table)).toEqual(await cluster.contents(1, table))
+})
+
 test.each(["is an old copy", "has been away"])("a node takes its own place when it %s, and has all rows before it serves", async (why) => {
   const cluster = await startSmall(3)
   const { hostId } = cluster.node(3).parts.identity

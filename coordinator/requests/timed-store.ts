@@ -116,10 +116,14 @@ export class TimedStore implements LocalStore {
     return applied
   }
 
-  /** A number that changes with every write to the range from now on, and with some beside it. REQUIRES: it does not wrap around. */
+  /**
+   * A number that changes with every write to the range from now on, with some beside it, and when the table loses a file.
+   * REQUIRES: it does not wrap around.
+   */
   writesIn(id: TableId, { start, end }: TokenRange): number {
     const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))
-    return arrivals.subarray(bucketIndex(start.high), bucketIndex(end.high) + 1).reduce((sum, count) => sum + count, 0)
+    const losses = this.scrub?.filesAside(id) ?? 0
+    return arrivals.subarray(bucketIndex(start.high), bucketIndex(end.high) + 1).reduce((sum, count) => sum + count, losses)
   }
 
   /** Resolves when all writes that have begun are applied or refused. */

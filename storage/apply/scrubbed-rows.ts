@@ -58,7 +58,7 @@ export class ScrubbedRows implements ScrubStore {
     let replaced: readonly RowReplacement[] = []
     await this.#files.forget(table, () => {
       // A message that came in time and still waits to be applied is as good as on its way.
-      const isFenced = this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull && !table.hasFilesAside
+      const isFenced = this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull && table.filesAside === 0
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
       const applied = replaced.map(({ mutation }) => (mutation === null ? null : this.#apply(mutation))).filter((each) => isPromise(each))
       const position = this.#state.log.last
@@ -71,6 +71,10 @@ export class ScrubbedRows implements ScrubStore {
       }
     })
     return replaced.length
+  }
+
+  filesAside(table: TableId): number {
+    return this.#state.tables.get(table)?.filesAside ?? 0
   }
 
   changes(table: TableId): number {

@@ -346,7 +346,7 @@ export class Compactor {
   }
 
   #mayPurge(table: TableStore): boolean {
-    return !table.hasFilesAside && table.openCopies === 0 && this.#state.clock.monotonicMs() >= (this.#noPurgeUntilMs.get(table) ?? Number.NEGATIVE_INFINITY)
+    return table.filesAside === 0 && table.openCopies === 0 && this.#state.clock.monotonicMs() >= (this.#noPurgeUntilMs.get(table) ?? Number.NEGATIVE_INFINITY)
   }
 
   #fence(table: TableStore, inputs: readonly SSTable[]): ReturnType<typeof takeFence> {

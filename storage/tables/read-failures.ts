@@ -25,7 +25,8 @@ export class ReadFailures {
       const failed = table.sstables.find((sstable) => sstable.path === path)
       if (failed === undefined) continue
       table.sstables = table.sstables.filter((sstable) => sstable !== failed)
-      table.hasFilesAside = true
+      table.filesAside++
+      table.changes++
       table.observed?.lost()
       failed.retire()
     }

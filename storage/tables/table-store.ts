@@ -41,8 +41,8 @@ export class TableStore {
   sstables: SSTable[] = []
   /** See compaction/backlog.ts. */
   sstablesBehind = 0
-  /** Live files are left aside because they cannot be read: they may come back, and so what they hold must not be purged elsewhere. */
-  hasFilesAside = false
+  /** Live files left aside because they cannot be read: they may come back, and so what they hold must not be purged elsewhere. */
+  filesAside = 0
   /** Rows are on their way from other nodes, so many times: see ingests.ts. */
   openCopies = 0
   /** Records before this position are in SSTables, or truncated. */
