@@ -12,7 +12,7 @@ import { applyMove, beginning, checkNobodyLost } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
-import { type JobStep, NO_VIEW_JOBS, type ViewJobsState, applyJobStep, followViews, schemaAfterStep, viewsOf } from "./view-jobs.ts"
+import { type JobStep, NO_VIEW_JOBS, type ViewJobsState, applyJobStep, followViews, isBuilt, schemaAfterStep, viewsOf } from "./view-jobs.ts"
 
 /** JSON: what the metadata log's snapshot file and a follower's catch-up carry. */
 export interface MetadataState extends Ownership {
@@ -113,7 +113,7 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
     case "abandonMove": {
       const next = { ...state, ...applyMove(state, change, epoch), epoch, ringEpoch: epoch }
       const members = next.nodes.map(({ node }) => node)
-      return { ...next, lastNode: Math.max(state.lastNode, ...members), viewBuilds: state.viewBuilds.filter(({ node }) => members.includes(node)) }
+      return { ...next, lastNode: Math.max(state.lastNode, ...members), viewBuilds: buildsOfMembers(state, members) }
     }
     case "stepDone":
       return { ...state, ...applyMove(state, change, epoch), epoch }
@@ -132,6 +132,14 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
       // To pass over it would leave this node with another state than the others.
       throw new Error(`the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`)
   }
+}
+
+/** A view that is built stays so when a node comes: the move brings it the entries. */
+function buildsOfMembers(state: MetadataState, members: readonly number[]): ViewBuild[] {
+  const built = [...viewsOf(state.schema).keys()].filter((view) => isBuilt(view, state))
+  const newcomers = members.filter((member) => !state.nodes.some(({ node }) => node === member))
+  const inherited = newcomers.flatMap((node) => built.map((view): ViewBuild => ({ view, node, status: "SUCCESS" })))
+  return [...state.viewBuilds.filter(({ node }) => members.includes(node)), ...inherited]
 }
 
 function checkSchemaEpoch({ schemaEpoch }: MetadataState, expected: Epoch): void {

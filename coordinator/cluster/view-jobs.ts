@@ -3,7 +3,7 @@
 // The log has what was ordered and what came of it; progress stays with the nodes. A job that somebody starts is named by its kind and the
 // epoch of its entry: `repair-57`. Builds and the background scrub need no entry and are named by their table: `build-1001`, `scrub-1000`.
 //
-//   running      every node owes its share                                  start
+//   running      every node with tokens owes its share                      start
 //   done         every node has reported it, for the same owners of ranges  report
 //   incomplete   the same, but some entries could not be settled            report
 //   cancelled                                                               cancel
@@ -43,7 +43,7 @@ export interface JobOrder {
   readonly concurrency?: number
   /** Absent: the whole view. */
   readonly scope?: ViewScope
-  /** Of the repair that follows when a view is made immediate. */
+  /** Of the repair that follows when a view is made immediate, or when ranges have moved during the build of one that is not. */
   readonly isCatchUp?: true
   /** Of a refresh: the dirty buckets (ring-buckets.ts), and what holds when it is done. */
   readonly refresh?: Refreshed & { readonly dirty: string }
@@ -90,7 +90,7 @@ interface Cluster {
   readonly epoch: Epoch
   readonly ringEpoch: Epoch
   readonly schema: SchemaDescriptor
-  readonly nodes: readonly { readonly node: number }[]
+  readonly nodes: readonly { readonly node: number; readonly tokens: readonly unknown[] }[]
   readonly viewBuilds: readonly { readonly view: TableId; readonly node: number; readonly status: string }[]
 }
 
@@ -120,7 +120,7 @@ export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Clust
   if (step.step === "cancel") return ended(state, { ...job, state: "cancelled", endedAtMs: step.atMs })
   const reported: ViewJob["shares"] = { ...job.shares, [step.node]: { counts: step.counts, ringEpoch: step.ringEpoch } }
   const shares = without(reported, (node) => reported[node]?.ringEpoch !== cluster.ringEpoch)
-  if (cluster.nodes.some(({ node }) => shares[node] === undefined)) {
+  if (cluster.nodes.some(({ node, tokens }) => tokens.length > 0 && shares[node] === undefined)) {
     return { ...state, jobs: state.jobs.map((each) => (each === job ? { ...job, shares } : each)) }
   }
   const isDone = Object.values(shares).every(({ counts }) => counts.unsettled === 0)
@@ -154,25 +154,33 @@ export function followViews(given: ViewJobsState, before: SchemaDescriptor, clus
     if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred)) state = forgotten(state, old, views)
     else if (isImmediate(view) && maintenanceOf(old).refresh !== "immediate") {
       // It lacks what was written since its last refresh.
-      const startedAtMs = maintenanceOf(view).sinceSeconds * 1000
-      const order: JobOrder = { kind: "repair", view: view.id, isDryRun: false, isCatchUp: true, startedAtMs }
-      state = started(forgotten(state, old, views), `${jobId("repair", cluster.epoch)}-${view.id}`, order)
+      state = withCatchUp(forgotten(state, old, views), view, cluster.epoch)
     }
   }
   for (const view of views.values()) {
     if (isImmediate(view) || state.refreshed[view.id] !== undefined || !isBuilt(view.id, cluster)) continue
     const first: Refreshed = { atSeconds: maintenanceOf(view).sinceSeconds, marks: {}, ringEpoch: cluster.ringEpoch }
     state = { ...state, refreshed: { ...state.refreshed, [view.id]: first } }
+    // Rows tell such a view nothing when they change their owner, so both builds may have missed them.
+    if (cluster.ringEpoch > view.epoch) state = withCatchUp(state, view, cluster.epoch)
   }
   return state
+}
+
+function withCatchUp(state: ViewJobsState, view: TableDescriptor, epoch: Epoch): ViewJobsState {
+  const startedAtMs = maintenanceOf(view).sinceSeconds * 1000
+  const order: JobOrder = { kind: "repair", view: view.id, isDryRun: false, isCatchUp: true, startedAtMs }
+  return started(state, `${jobId("repair", epoch)}-${view.id}`, order)
 }
 
 export function viewsOf(schema: SchemaDescriptor): Map<TableId, TableDescriptor> {
   return new Map(schema.keyspaces.flatMap(({ tables }) => tables.filter(({ view }) => view !== null).map((view) => [view.id, view])))
 }
 
-function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
-  return nodes.every(({ node }) => viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS"))
+/** By all nodes that have tokens. */
+export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
+  return nodes.every(({ node, tokens }) =>
+    tokens.length === 0 || viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS"))
 }
 
 function started(state: ViewJobsState, id: string, order: JobOrder): ViewJobsState {

@@ -114,6 +114,9 @@ export class ViewJobs {
     const job = await this.#known(id)
     if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
     if (job.kind === "scrub") throw new InvalidRequestError("The background scrub has no end: pause it instead")
+    if (this.#deps.metadata.current().viewJobs.jobs.some((each) => each.id === id && each.isCatchUp === true)) {
+      throw new InvalidRequestError(`The view lacks rows until job ${id} has ended: pause it instead`)
+    }
     const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
     if (job.kind === "build" && (view?.join ?? view?.partOf) !== undefined) {
       throw new InvalidRequestError("A view with JOIN cannot be deferred: pause its build, or drop the view")
@@ -185,12 +188,13 @@ export class ViewJobs {
 
   /** Asks all nodes where the base table was written since the last refresh began. What is written from now on is the next one's. */
   async #dirty(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
-    const { viewJobs, ringEpoch } = this.#deps.metadata.current()
+    const { viewJobs, ringEpoch, nodes } = this.#deps.metadata.current()
     const last = viewJobs.refreshed[view.id]
     const answers = await this.#written.ask({ base: view.view?.baseTable ?? 0, marks: last?.ringEpoch === ringEpoch ? last.marks : {} })
     let dirty = isComplete ? ALL_BUCKETS : 0n
     const marks: Record<string, Written["mark"]> = {}
     for (const [node, written] of answers) {
+      if (nodes.get(node)?.tokens.length === 0) continue
       dirty |= written === null ? ALL_BUCKETS : BigInt(written.dirty)
       if (written !== null) marks[node] = written.mark
     }

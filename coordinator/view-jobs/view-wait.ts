@@ -5,6 +5,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
+import type { ViewJob } from "../cluster/view-jobs.ts"
 import { buildState, storedViews } from "../views/view-state.ts"
 import type { ShareDeps } from "./job-share.ts"
 import type { Answers, NodeReport } from "./node-reports.ts"
@@ -54,11 +55,15 @@ class ViewWait {
     if (state === "deferred") throw deferredError(view)
     for (const [node, report] of reports) if (report !== null && this.#hasDelivered(node, report)) this.#delivered.add(node)
     if (state === "building") return "it is being built"
-    const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#jobs.includes(each.id))
+    const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#awaits(each))
     if (job !== undefined) return `job ${job.id} has not ended`
     const behind = isImmediate(view) ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node)) : []
     const why = (node: number): string => `${snapshot.nodes.get(node)?.listenAddress} ${reports.get(node) === null ? "does not answer" : "owes updates"}`
     return behind.length === 0 ? null : behind.map(why).join(", ")
+  }
+
+  #awaits({ id, view, isCatchUp }: ViewJob): boolean {
+    return this.#jobs.includes(id) || (view === this.#view.id && isCatchUp === true)
   }
 
   #hasDelivered(node: number, report: NodeReport): boolean {

@@ -135,6 +135,8 @@ export class ViewBuilder {
     log(`${from === null ? "Starting new" : "Resuming"} view build of ${view.keyspace}.${view.name}`)
     const owned = this.#ownedRanges(base)
     const ranges = owned.map(({ range }) => range)
+    // Under another ring others may build other ranges, and would wait for this node as it does for them.
+    const mayWait = (): boolean => goesOn() && metadata.current().ringEpoch === snapshot.ringEpoch
     let [rows, savedMs] = [0, clock.monotonicMs()]
     for (const [index, { range, first }] of owned.entries()) {
       const left = from === null || index > from.index ? range : index === from.index ? restOf(range, from.token) : null
@@ -151,7 +153,7 @@ export class ViewBuilder {
       if (left !== null) {
         pace.reached(fractionWalked(ranges, index, left.start))
         if (!(await pace.rest(0, goesOn))) return false
-        const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, goesOn))
+        const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, mayWait))
         if (!isBuilt && goesOn()) rows += await this.#buildRange(base, view, left, step)
       }
       if (!goesOn()) return false

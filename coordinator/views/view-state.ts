@@ -19,11 +19,12 @@ export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchem
   return right?.kind === "view" ? [view, right] : [view]
 }
 
-/** A node that is joining does not count: nobody reads it. */
+/** A node that is joining or has no tokens does not count: nobody reads it. */
 export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
   if (maintenanceOf(view).isDeferred) return "deferred"
   const isBuiltOn = (node: number): boolean => buildStatus({ viewBuilds }, view, node) === "SUCCESS"
-  return [...nodes.values()].every(({ node, state }) => state === "joining" || isBuiltOn(node)) ? "built" : "building"
+  const isBuilt = [...nodes.values()].every(({ node, state, tokens }) => state === "joining" || tokens.length === 0 || isBuiltOn(node))
+  return isBuilt ? "built" : "building"
 }
 
 /** When its last finished refresh began, in seconds since 1970: it is read and purged as of then. Null: it is immediate, or deferred. */
@@ -38,7 +39,7 @@ export function isUnchanged(snapshot: Snapshot, base: TableSchema, epoch: Epoch)
   return snapshot.schema.tableById(base.id) !== null && Math.max(snapshot.ringEpoch, tableEpoch(snapshot, base.id)) <= epoch
 }
 
-/** The view was made immediate, and the repair that brings it what it had missed has not ended. */
+/** The repair that brings the view what it has missed (JobOrder.isCatchUp) has not ended. */
 export function isCatchingUp({ viewJobs }: Snapshot, { id }: TableSchema): boolean {
   return viewJobs.jobs.some(({ view, state, isCatchUp }) => view === id && state === "running" && isCatchUp === true)
 }
