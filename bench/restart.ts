@@ -1,12 +1,13 @@
 // A node with much data, from the start of its process to the first row read: after a clean stop, and after kill -9 with a commit
 // log to replay.
 //
-//   npm run bench -- restart [--gigabytes 5] [--rows 400000] [--unflushed 150000] [--address A]
+//   npm run bench -- restart [--gigabytes 5] [--rows 200000] [--unflushed 150000] [--address A]
 //
 // So many rows are really written. Their largest SSTable is then linked under new numbers until the table has the size, so the disk
 // needs no room for it. Each link is opened as a file of its own; all are in the page cache, as after a restart of the process alone.
+import { execFile } from "node:child_process"
 import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs"
-import { parseArgs } from "node:util"
+import { parseArgs, promisify } from "node:util"
 import { sstablePath } from "../storage/directory/data-directory.ts"
 import { decode, encode, withTable } from "../storage/directory/manifest.ts"
 import { CqlConnection } from "./cql-connection.ts"
@@ -14,11 +15,11 @@ import { runLoad } from "./load.ts"
 import { SCHEMA, rowsInOrder } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
+import { LAUNCHER, type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
 import { inDirectory } from "./storage-measure.ts"
 
 const OPTIONS = {
-  gigabytes: { type: "string", default: "5" }, rows: { type: "string", default: "400000" },
+  gigabytes: { type: "string", default: "5" }, rows: { type: "string", default: "200000" },
   unflushed: { type: "string", default: "150000" }, address: { type: "string", default: "127.64.1.1" },
 } as const
 const NOT_COMPACTED = "ALTER TABLE bench.rows WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}"
@@ -41,6 +42,7 @@ export async function benchRestart(args: readonly string[]): Promise<void> {
     try {
       await createBenchKeyspace(server, [...SCHEMA, NOT_COMPACTED])
       await write(values.rows)
+      await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", values.address, "flush"])
       await server.stop()
       console.log(`${values.gigabytes} GB in ${addLinks(`${directory}/data`, Number(values.gigabytes) * 1e9)} SSTables`)
       const clean = await restart("a clean stop")

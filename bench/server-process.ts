@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url"
 import { CqlConnection } from "./cql-connection.ts"
 import type { Load } from "./load.ts"
 
-const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
+export const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
 const CANNED = fileURLToPath(new URL("protocol-canned.ts", import.meta.url))
 
 export interface ServerProcess {

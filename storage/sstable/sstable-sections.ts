@@ -1,7 +1,7 @@
 // Reads what stays in memory of an open SSTable: the sections at its end (sstable-format.ts).
 //
-// They grow with the file, to 100 MB at 500 GB. So the work is a generator that yields after about a millisecond's worth; whoever
-// serves requests lets them run in between. A file of less than 2 GB is read without a single yield.
+// They grow with the file, to 100 MB at 500 GB. So the work is a generator that yields after each MiB or so; whoever
+// serves requests lets them run in between. A file of a few GB with short keys is read without a single yield.
 import type { ReadFile } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
