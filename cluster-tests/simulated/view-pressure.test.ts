@@ -11,13 +11,15 @@ test("a synchronous view has every kind of write when that returns", async () =>
   // With one replica, the owner of a view key is mostly another node than that of the row.
   const session = await ViewSession.start(0, {}, 1)
   await session.createView(SYNCHRONOUS)
-  for (let p = 0; p < 4; p++) {
+  for (const node of [1, 2, 3]) {
+    // One of them is the only replica of this row, and takes the short way.
+    const p = 1
     const move = `UPDATE k.t SET a = ${p + 20} WHERE p = ${p}`
     for (const write of [
       `INSERT INTO k.t (p, a) VALUES (${p}, ${p + 1})`, `UPDATE k.t SET a = ${p + 10} WHERE p = ${p} IF EXISTS`,
       `BEGIN BATCH ${move}; UPDATE k.t SET a = ${p} WHERE p = 99; APPLY BATCH`, `DELETE FROM k.t WHERE p = ${p}`,
     ]) {
-      await session.run(write)
+      await session.run(write, {}, node)
       expect(session.cluster.running.map(({ parts }) => parts.views.pending), write).toEqual([0, 0, 0])
       expect(await session.shown("v"), write).toEqual(await session.shown("t"))
     }
