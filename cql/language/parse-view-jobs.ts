@@ -8,7 +8,7 @@
 import { SyntaxError } from "../errors.ts"
 import type { ViewJobStatement } from "./ast-dml.ts"
 import { parseWhere } from "./parse-relations.ts"
-import { parseTableName } from "./parse-types.ts"
+import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
@@ -21,7 +21,7 @@ export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
   if (action === undefined) return null
   if (action === "wait") stream.takeWord("materialized")
   stream.expectWord("view")
-  const view = parseTableName(stream)
+  const view = parseQualifiedName(stream, "table")
   const isComplete = action === "refresh" && stream.takeWord("complete")
   const where = (action === "repair" || action === "prune") && stream.takeWord("where") ? parseWhere(stream) : []
   const takeDryRun = (): boolean => action !== "wait" && stream.takeWords("dry", "run")
