@@ -7,6 +7,7 @@ import type { FilterSource } from "./row-filter.ts"
 import type { SlowRows } from "./pace.ts"
 import type { Expression } from "./select-expression.ts"
 import type { WhereClause } from "./select-where.ts"
+import type { AcrossGroups } from "./select-across-groups.ts"
 import type { AnnOrder } from "./select-ann.ts"
 import type { Selection } from "./selection.ts"
 import type { CompiledTerm } from "../statements/term.ts"
@@ -47,6 +48,8 @@ export interface SelectDefinition {
   readonly groupFilter: GroupFilter | null
   /** Of a view with groups: where each aggregate is among the figures that replicas keep. Null: rows are read. */
   readonly figureIndexes: readonly number[] | null
+  /** Set when the groups of a view are ranked or added up: then `selection` gives what that needs, not the result. */
+  readonly across: AcrossGroups | null
   readonly limit: CompiledTerm | null
   readonly perPartitionLimit: CompiledTerm | null
   /** Filters, and the columns that they need. */

@@ -12,6 +12,7 @@ import type { BoundValues } from "../request.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
 import { asBuffer } from "../functions/function.ts"
 import type { RowPredicate, SlotValues } from "./row-filter.ts"
+import { type AcrossGroups, type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import type { GroupFilter, Grouping, SelectDefinition } from "./select-definition.ts"
 import type { RowValues, Scope } from "./select-expression.ts"
 import { writeRow } from "./select-output.ts"
@@ -29,8 +30,7 @@ class FirstRow implements RowValues {
   }
   keep(row: RowReader): void {
     for (let slot = 0; slot < this.#values.length; slot++) {
-      const value = row.value(slot)
-      this.#values[slot] = value === null ? null : Buffer.from(value)
+      this.#values[slot] = copyOf(row.value(slot))
       this.#cells[slot] = row.cells(slot)
     }
   }
@@ -86,6 +86,9 @@ export class Groups {
   readonly #groupFilter: GroupFilter | null
   readonly #figureIndexes: readonly number[]
   readonly #computed = new ComputedValues()
+  readonly #across: AcrossGroups | null
+  /** When set, it takes the groups in the place of the page. */
+  #collector: GroupCollector | null = null
   #predicates: readonly RowPredicate[] = []
   #max = 0
   #perPartitionLimit = 0
@@ -103,8 +106,9 @@ export class Groups {
   /** Groups begun in the partition at hand. */
   takenOfPartition = 0
 
-  constructor({ table, selection, grouping, groupFilter, figureIndexes }: SelectDefinition, sortColumns: number) {
+  constructor({ table, selection, grouping, groupFilter, figureIndexes, across }: SelectDefinition, sortColumns: number) {
     this.#table = table
+    this.#across = across
     this.#selection = selection
     this.#figureIndexes = figureIndexes ?? []
     this.#groupFilter = groupFilter
@@ -118,6 +122,7 @@ export class Groups {
 
   start(values: BoundValues, terms: Scope["terms"], nowSeconds: number, max: number, perPartitionLimit: number): void {
     this.#predicates = this.#groupFilter?.filters.map((filter) => filter(values)) ?? []
+    this.#collector = this.#across === null ? null : groupCollector(this.#across, values, nowSeconds, max)
     this.#scope.terms = terms
     this.#scope.nowSeconds = nowSeconds
     this.#max = max
@@ -175,6 +180,8 @@ export class Groups {
   /** Writes the group at hand. REQUIRES: no row follows. */
   finish(out: ByteWriter): void {
     if (this.#open || this.#columns < 0) this.#write(out)
+    if (this.#collector !== null) this.count = this.#collector.finish(out)
+    this.#collector = null
   }
 
   #continues(bytes: Buffer, start: number, end: number): boolean {
@@ -239,7 +246,9 @@ export class Groups {
 
   #write(out: ByteWriter): void {
     this.#scope.row = this.#first
-    if (this.#isWanted()) {
+    if (this.#collector !== null) {
+      if (this.#isWanted()) this.#collector.add(this.#selection.expressions.map((expression) => copyOf(expression.evaluate(this.#scope))))
+    } else if (this.#isWanted()) {
       const from = out.length
       writeRow(this.#selection.expressions, this.#scope, out)
       if (this.#sortColumns > 0) this.sorted.push({ prefix: this.#sortPrefix, from, to: out.length })
@@ -260,6 +269,10 @@ export class Groups {
     this.#first.clear()
     this.#hasFirst = false
   }
+}
+
+function copyOf(value: Uint8Array | null): Buffer | null {
+  return value === null ? null : Buffer.from(value)
 }
 
 function equalValues(a: Uint8Array | null, b: Uint8Array | null): boolean {

@@ -9,14 +9,14 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
 import { InvalidRequestError } from "../errors.ts"
-import type { GroupCondition, SelectStatement } from "../language/ast-dml.ts"
+import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable, Term } from "../language/ast-terms.ts"
 import { BindVariables } from "../statements/bind-variables.ts"
-import { undefinedColumn } from "../statements/find-table.ts"
 import type { CompileContext } from "../statements/term.ts"
 import { nodesIn, parseExpression, replaceColumns } from "../views/expression-tree.ts"
 import { type FilterSource, compileCondition, compileFilter } from "./row-filter.ts"
+import { type AcrossGroups, compileAcrossGroups } from "./select-across-groups.ts"
 import { havingOf, isNativeAggregate } from "./select-having.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { DISTINCT_WHERE, compileWhere } from "./select-where.ts"
@@ -31,12 +31,14 @@ export interface GroupsSelect {
   /** What WHERE says of computed columns. The slots of `operands` follow those of `having`. */
   readonly filters: readonly FilterSource[]
   readonly operands: readonly Selectable[]
+  /** Null: each group is a row of the result. */
+  readonly across: AcrossGroups | null
 }
 
 /** REQUIRES: `table` is such a view. Throws InvalidRequestError, as if the groups were rows. */
 export function selectOfGroups(asked: SelectStatement, table: TableSchema, context: CompileContext): GroupsSelect {
   const shown = shownTable(table)
-  checkAsked(asked, shown, context)
+  const across = isAcrossGroups(asked, shown, context) ? compileAcrossGroups(asked, shown, context) : null
   const definition = groupsDefinition(table)
   const conditions = asked.where.filter((relation) => columnsOf(relation).some((name) => columnNamed(shown, name).kind === "regular"))
   const where = asked.where.filter((relation) => !conditions.includes(relation))
@@ -55,27 +57,32 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   // As its query, a view of the whole table has a row when the table has none. An aggregate makes it one row whatever is selected.
   const isTotal = asked.isTotal ?? (isWhole && asked.perPartitionLimit === null)
   if (isTotal) operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
-  const own = asked.selectors ?? shown.columns.map((column) => ({ selectable: nodeOf(column), alias: null, text: column.name }))
+  const own = across?.columns.map(selectorOf) ?? asked.selectors ?? shown.columns.map(selectorOf)
   return {
     statement: {
       ...asked, where,
+      ...(across === null ? {} : { json: false, orderBy: [] }),
       groupBy: asked.distinct || isTotal ? [] : key.map(nodeOf),
       selectors: own.map(({ selectable, alias, text }) => ({
         selectable: computed(selectable), alias: alias ?? (selectable.kind === "column" ? selectable.name : text), text,
       })),
     },
-    having, operands,
+    having, operands, across,
     filters: groupFilters(shown, { ...asked, where: conditions }, slotOf, context),
   }
 }
 
-function checkAsked(asked: SelectStatement, shown: TableSchema, context: CompileContext): void {
+/** Whether groups are aggregated or sorted. Throws InvalidRequestError for what cannot be asked of them. */
+function isAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): boolean {
   const operands = havingOf(asked).map(({ operand }) => operand)
   const { aggregates } = compileSelection(shown, asked, { ...context, table: shown, variables: new BindVariables() }, operands)
-  if (aggregates.length > 0 || asked.groupBy.length > 0) {
-    throw new InvalidRequestError(`Materialized view ${shown.name} has groups already: select them, and aggregate further in the application`)
+  if (asked.groupBy.length > 0) {
+    throw new InvalidRequestError(`Materialized view ${shown.name} has groups already: create another view for another GROUP BY`)
   }
-  for (const { column } of asked.orderBy) if (!shown.columnByName.has(column)) throw undefinedColumn(column, shown)
+  if (aggregates.length > 0 && operands.length > 0) {
+    throw new InvalidRequestError(`HAVING is not supported when the groups of ${shown.name} are aggregated: filter them by their columns in WHERE`)
+  }
+  return aggregates.length > 0 || asked.orderBy.some(({ column }) => columnNamed(shown, column).kind !== "clustering")
 }
 
 function groupFilters(
@@ -85,6 +92,10 @@ function groupFilters(
   if (asked.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
   const { filters, conditions } = compileWhere(shown, asked.where, asked, { ...context, table: shown })
   return [...filters.map((filter) => compileFilter(filter, slotOf)), ...conditions.map((condition) => compileCondition(condition, slotOf))]
+}
+
+function selectorOf(column: ColumnSchema): Selector {
+  return { selectable: nodeOf(column), alias: null, text: column.name }
 }
 
 function nodeOf({ name }: ColumnSchema): Selectable {

@@ -115,7 +115,8 @@ export class SelectRun implements Select, FiguresSink {
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
     else if (this.#resuming !== null) this.#resume(this.#resuming)
     const isOneGroup = definition.selection.aggregates.length > 0 && definition.grouping === null
-    const paged = options.pageSize > 0 && definition.ann === null && !isOneGroup && !(definition.distinct && definition.grouping !== null)
+    const isOnePage = isOneGroup || definition.ann !== null || definition.across !== null
+    const paged = options.pageSize > 0 && !isOnePage && !(definition.distinct && definition.grouping !== null)
     this.#pageSize = paged ? options.pageSize : Infinity
     this.#page.start(values, nowSeconds, Math.min(this.#pageSize, this.#limit), this.#perPartitionLimit)
   }

@@ -67,6 +67,8 @@ function rewriteTo(view: TableSchema, query: Query, described: SelectPlan, conte
   const others = statement.where.filter(({ column }) => !repeated.some(({ name }) => name === column))
   const plan = attempt({ ...statement, allowFiltering: true }, aside(context))
   if (!(plan instanceof SelectPlan) || !(attempt({ ...statement, where: others }, aside(context)) instanceof SelectPlan)) return null
+  // The query speaks of rows: an aggregate or an order that is left over must not be applied to groups.
+  if (plan.definition.across !== null) return null
   const comparisonsOf = compileComparisons(base, query.where, aside(context))
   return {
     plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
