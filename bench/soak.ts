@@ -4,7 +4,7 @@
 //   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A]
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
-import { DEFAULTS } from "../node/config.ts"
+import { DEFAULTS } from "../node/settings/config.ts"
 import { runLoad } from "./load.ts"
 import { SCHEMA, readRow, writeRow } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"

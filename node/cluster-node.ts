@@ -10,10 +10,10 @@ import { TlsFiles } from "../runtime/real/tls-files.ts"
 import { WsNetwork } from "../runtime/real/ws-network.ts"
 import { createUsearchGraph } from "../runtime/real/usearch-graph.ts"
 import { openStore } from "../storage/open-store.ts"
-import { startAdminHttp } from "./admin-http.ts"
+import { startAdminHttp } from "./admin/admin-http.ts"
 import { SupersededError } from "./members/self-replacement.ts"
 import { AuditLog } from "./security/audit-log.ts"
-import type { NodeConfig } from "./config.ts"
+import type { NodeConfig } from "./settings/config.ts"
 import type { EncryptionSettings } from "./security/encryption-settings.ts"
 import { FaultSwitch } from "./faults/fault-switch.ts"
 import type { Log } from "./log.ts"
@@ -22,7 +22,7 @@ import type { NodePorts } from "./ports.ts"
 import { EventLoopDelay } from "./metrics/event-loop-delay.ts"
 import { nodeMetrics } from "./metrics/node-metrics.ts"
 import { operationParts } from "./operation-parts.ts"
-import { OPEN, type SecuritySettings } from "./security-settings.ts"
+import { OPEN, type SecuritySettings } from "./settings/security-settings.ts"
 import { NODE_EVENTS, isLoopback, startNode, stopNode } from "./start-node.ts"
 import { type NodeParts, wireNode } from "./wire-node.ts"
 
@@ -97,7 +97,7 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
       background: { kinds: ["compact", "verify"], workerCount: config.storage.concurrentCompactors + 1 },
     }),
     audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
-    passwordJobs: new RealJobs({ modules: { password: moduleUrl("./password-job.ts", import.meta.url) }, workerCount: 1 }),
+    passwordJobs: new RealJobs({ modules: { password: moduleUrl("./security/password-job.ts", import.meta.url) }, workerCount: 1 }),
     openNetwork: async ({ hostId, incarnation }, member) => {
       const network = new WsNetwork({
         ...member, hostId, clusterName: config.clusterName, incarnation, listenAddress: config.address, broadcastAddress: config.broadcastAddress, listenPort: config.listenPort,

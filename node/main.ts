@@ -8,10 +8,10 @@ import { type GuardrailSettings, parseGuardrail } from "../coordinator/guardrail
 import { MAX_ACTIVITY } from "../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { integer } from "./integer-option.ts"
-import { DEFAULTS, type NodeConfig } from "./config.ts"
+import { DEFAULTS, type NodeConfig } from "./settings/config.ts"
 import { ownVersion } from "./own-version.ts"
-import { type SecurityWords, addSecurityOptions, securitySettings } from "./security-settings.ts"
-import { type StorageWords, addStorageOptions, storageSettings } from "./storage-settings.ts"
+import { type SecurityWords, addSecurityOptions, securitySettings } from "./settings/security-settings.ts"
+import { type StorageWords, addStorageOptions, storageSettings } from "./settings/storage-settings.ts"
 
 /** Runs the command in `argv` (as process.argv); sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -19,16 +19,16 @@ export async function main(argv: readonly string[]): Promise<void> {
   addStart(program)
   addNode(program)
   addWords(program, "cqlsh", "run cqlsh with the words given", async (words: string[]) => {
-    process.exitCode = await (await import("./cqlsh.ts")).runCqlsh(words)
+    process.exitCode = await (await import("./shell/cqlsh.ts")).runCqlsh(words)
   })
   addWords(program, "shell", "run CQL statements without the real cqlsh: shell --help", async (words: string[]) => {
     process.exitCode = await (await import("./shell/shell.ts")).runShell(words)
   })
   addWords(program, "cluster", "command a local cluster that runs in another terminal: cluster --help", async (words: string[]) => {
-    await (await import("./cluster-command.ts")).runClusterCommand(words)
+    await (await import("./local/cluster-command.ts")).runClusterCommand(words)
   })
   addWords(program, "fault", "break a local cluster that runs in another terminal: fault --help", async (words: string[]) => {
-    await (await import("./fault-command.ts")).runFaultCommand(words)
+    await (await import("./local/fault-command.ts")).runFaultCommand(words)
   })
   // The command line is the one place of node/ that reaches up into simulation/.
   addWords(program, "simulate", "run a whole cluster under one seed, with load and faults: simulate --help", async (words: string[]) => {
@@ -43,7 +43,7 @@ export async function main(argv: readonly string[]): Promise<void> {
     .option("--data <directory>", "where the cluster keeps its data", ".belvedere")
     .option("--once", "show it once and end", false)
     .action(async (options: { data: string; once: boolean }) => {
-      await (await import("./watch-command.ts")).runWatch(options.data, options.once)
+      await (await import("./local/watch-command.ts")).runWatch(options.data, options.once)
     })
   addWords(program, "view", "verify and repair materialized views, and steer their jobs: view --help", async (words: string[]) => {
     await (await import("./views/view-command.ts")).runViewCommand(words)
@@ -88,7 +88,7 @@ async function withConfig(argv: readonly string[]): Promise<string[]> {
   const path = (words[at] as string).slice("--config=".length) || words[at + 1]
   if (path === undefined) return [...argv]
   try {
-    const { words: settings, ignored } = (await import("./cassandra-yaml.ts")).readCassandraYaml(path)
+    const { words: settings, ignored } = (await import("./settings/cassandra-yaml.ts")).readCassandraYaml(path)
     return [runtime, script, command, ...settings, ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]), ...words]
   } catch (error) {
     process.stderr.write(`error: ${(error as Error).message}\n`)
@@ -114,7 +114,7 @@ function addStart(program: Command): void {
     .option("--verbose", "print the nodes' logs to standard error", false)
     .action(async (nodeArguments: string[], options) => {
       // Not by exitCode: a driver that was loading the data set when Ctrl-C came would go on looking for its servers.
-      process.exit(await (await import("./start.ts")).start({ ...options, nodeArguments }))
+      process.exit(await (await import("./local/start.ts")).start({ ...options, nodeArguments }))
     })
 }
 

@@ -1,9 +1,9 @@
 // One node as an operating-system process: starts it, tells a parent that waits, and drains it on SIGTERM, SIGINT or SIGHUP.
 import { lookup } from "node:dns/promises"
 import { inspect } from "node:util"
-import type { NodeConfig } from "./config.ts"
+import type { NodeConfig } from "./settings/config.ts"
 import { ClusterNode } from "./cluster-node.ts"
-import type { NodeWord } from "./local-node.ts"
+import type { NodeWord } from "./local/local-node.ts"
 import { createLog } from "./log.ts"
 import { onStopSignal } from "./stop-signals.ts"
 

@@ -1,8 +1,8 @@
 // What an operator's requests get of a node that is wired.
 import { allocateTokens } from "../coordinator/cluster/token-allocation.ts"
 import type { StoreOperations } from "../storage/store-operations.ts"
-import { OperationError } from "./member-operations.ts"
-import type { OperationParts } from "./operations.ts"
+import { OperationError } from "./admin/member-operations.ts"
+import type { OperationParts } from "./admin/operations.ts"
 import type { NodeControls } from "./reports/report-parts.ts"
 import { closeBinary, drainNode, modeOf, openBinary } from "./start-node.ts"
 import { type NodeParts, loadBytes } from "./wire-node.ts"

@@ -11,7 +11,7 @@ import type { LocalStore } from "../data/local-store.ts"
 import type { StoreParts } from "../storage/open-store.ts"
 import type { Store } from "../storage/store.ts"
 import type { ReplyFaultsParts } from "./faults/reply-faults.ts"
-import type { Identity } from "./identity.ts"
+import type { Identity } from "./members/identity.ts"
 import type { AuditLog } from "./security/audit-log.ts"
 import type { NodeActivity } from "./system-tables/system-source.ts"
 

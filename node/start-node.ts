@@ -4,12 +4,12 @@
 // Stop: clients are answered and sent away, the links closed, the log synced. Nothing is lost without it either.
 import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../coordinator/cluster/moves.ts"
-import { schemaEvents, topologyEvents } from "./events.ts"
-import { type NotBack, answerJoins, askToJoin, whyNotBack } from "./join.ts"
-import { stateOf } from "./member-operations.ts"
+import { schemaEvents, topologyEvents } from "./members/events.ts"
+import { type NotBack, answerJoins, askToJoin, whyNotBack } from "./members/join.ts"
+import { stateOf } from "./admin/member-operations.ts"
 import { supersede, whyIrreplaceable } from "./members/self-replacement.ts"
-import { JoinRefusedError, describeSelf, isOwnAddress } from "./membership.ts"
-import { OPEN } from "./security-settings.ts"
+import { JoinRefusedError, describeSelf, isOwnAddress } from "./members/membership.ts"
+import { OPEN } from "./settings/security-settings.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
 
 const PEERS_WAIT_MS = 2000

@@ -8,7 +8,7 @@ import type { RepairRecords } from "../coordinator/repair/repair-records.ts"
 import { RepairSchedule } from "../coordinator/repair/repair-schedule.ts"
 import { Repairs } from "../coordinator/repair/repairs.ts"
 import type { TimedStore } from "../coordinator/requests/timed-store.ts"
-import type { NodeConfig } from "./config.ts"
+import type { NodeConfig } from "./settings/config.ts"
 
 export interface RepairingParts {
   readonly repairs: Repairs

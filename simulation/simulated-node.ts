@@ -1,11 +1,11 @@
 // One node of a simulated cluster: wired, started and joined as a real one is, on simulated ports; over the real store or one
 // in memory.
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
-import type { NodeConfig } from "../node/config.ts"
+import type { NodeConfig } from "../node/settings/config.ts"
 import type { Log } from "../node/log.ts"
 import type { NodePorts, NodeStore } from "../node/ports.ts"
 import { NODE_EVENTS, startNode } from "../node/start-node.ts"
-import { DEFAULT_STORAGE_SETTINGS } from "../node/storage-settings.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../node/settings/storage-settings.ts"
 import { type NodeParts, wireNode } from "../node/wire-node.ts"
 import type { AppendFile, Disk } from "../runtime/disk.ts"
 import type { SimulatedProcess } from "../runtime/simulated/simulation.ts"

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Client, policies, types } from "cassandra-driver"
-import { LocalCluster } from "../../node/local-cluster.ts"
+import { LocalCluster } from "../../node/local/local-cluster.ts"
 
 /** Loopback addresses of this test file alone: every file is a process, and several runs of the tests share a machine. */
 export const FIRST_ADDRESS = `127.${1 + ((process.pid >> 8) % 250)}.${process.pid % 256}.1`

@@ -4,7 +4,7 @@
 //   GROW_TO=6 GROW_ROWS=200000 npx vitest run cluster-tests/processes/grow-and-shrink.test.ts
 import { Client, types } from "cassandra-driver"
 import { expect, test } from "vitest"
-import { addressAfter } from "../../node/local-cluster.ts"
+import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { rmSync } from "node:fs"
 import { fileURLToPath } from "node:url"
 import { expect, test } from "vitest"
-import { addressAfter } from "../../node/local-cluster.ts"
+import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "./cluster.ts"
 
 const LAUNCHER = fileURLToPath(new URL("../../node/launch.mjs", import.meta.url))

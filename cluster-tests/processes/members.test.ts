@@ -1,7 +1,7 @@
 // Nodes that come, go and are replaced, by the commands that users type.
 import { Client, types } from "cassandra-driver"
 import { expect, test } from "vitest"
-import { addressAfter } from "../../node/local-cluster.ts"
+import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 

@@ -12,7 +12,7 @@ import { dirname, join } from "node:path"
 import { gunzipSync } from "node:zlib"
 import { types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { LocalCluster } from "../../node/local-cluster.ts"
+import { LocalCluster } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, TestCluster } from "./cluster.ts"
 
 const FILES = JSON.parse(gunzipSync(readFileSync(new URL("../../storage/testdata/node-directory-1.json.gz", import.meta.url))).toString()) as Record<string, string | { sameAs: string }>

@@ -1,6 +1,6 @@
 import { Client, types } from "cassandra-driver"
 import { afterAll, afterEach, expect, test, vi } from "vitest"
-import { canBind } from "../../node/local-cluster.ts"
+import { canBind } from "../../node/local/local-cluster.ts"
 import { startCluster } from "../../simulation/embedded/start-cluster.ts"
 
 const SCHEMA = `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}; USE ks;

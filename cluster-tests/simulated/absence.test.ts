@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DirtyRanges } from "../../coordinator/views/dirty-ranges.ts"
 import { writeStateFile } from "../../node/state-file.ts"
-import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/storage-settings.ts"
+import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { JOBS, createTables, firstRows, operate, rowsOf, run, startMembers } from "./members.ts"
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { TABLE_ID, insert } from "../../coordinator/testing.ts"
-import type { MetadataService } from "../../node/metadata-service.ts"
+import type { MetadataService } from "../../node/metadata/metadata-service.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
 import type { ClientResult } from "../../simulation/simulated-client.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"

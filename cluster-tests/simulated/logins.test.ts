@@ -1,7 +1,7 @@
 // Roles live where the schema lives: no node that dies or loses its disk takes them along.
 import { expect, test } from "vitest"
-import { run as password } from "../../node/password-job.ts"
-import { OPEN, type SecuritySettings } from "../../node/security-settings.ts"
+import { run as password } from "../../node/security/password-job.ts"
+import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { boundValues } from "../../simulation/simulated-client.ts"
 

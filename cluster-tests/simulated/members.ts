@@ -1,7 +1,7 @@
 // For tests of members that come, go and are away: a table with a view, and an operator's commands.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { operationParts } from "../../node/operation-parts.ts"
-import { type Answer, OPERATIONS } from "../../node/operations.ts"
+import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"

@@ -1,6 +1,6 @@
 // An operator who changes the members of a simulated cluster, and a nemesis who kills nodes and cuts links meanwhile. The operator
 // repeats each command until its effect shows, as one does whose terminal has lost its node.
-import type { NodeConfig } from "../../node/config.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"

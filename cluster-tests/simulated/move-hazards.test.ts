@@ -1,7 +1,7 @@
 // What a move of ownership could lose, bring back or wait for without end: one test for each way.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { NodeConfig } from "../../node/config.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "./members.ts"
 

@@ -1,7 +1,7 @@
 // One simulated node on which clients log in, with a keyspace `ks` and a role `u` that is no superuser.
-import type { NodeConfig } from "../../node/config.ts"
-import { run as password } from "../../node/password-job.ts"
-import { OPEN, type SecuritySettings } from "../../node/security-settings.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
+import { run as password } from "../../node/security/password-job.ts"
+import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { ClientOptions, ClientResult, SimulatedClient } from "../../simulation/simulated-client.ts"
 

@@ -6,7 +6,7 @@
 // 3. A node that has lost its disk is refused, with a reason, as soon as it hears of a member.
 import { expect } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
-import type { NodeConfig } from "../../node/config.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"

@@ -6,7 +6,7 @@ import { ballotUuid } from "../../coordinator/paxos/ballot.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { DEFAULT_STORAGE_SETTINGS } from "../../node/storage-settings.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import type { ClientResult } from "../../simulation/simulated-client.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import type { RowSink } from "../../data/local-store.ts"
 import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { DiskError } from "../../runtime/disk.ts"
-import { DEFAULT_STORAGE_SETTINGS } from "../../node/storage-settings.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 
 const ROWS = 5

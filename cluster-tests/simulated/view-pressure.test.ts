@@ -1,7 +1,7 @@
 // Views whose owners are slow: what writers, WAIT FOR VIEW and system_views.view_status make of it.
 import { expect, test } from "vitest"
 import { CONSISTENCY, OverloadedError } from "../../cql/errors.ts"
-import { DEFAULT_STORAGE_SETTINGS } from "../../node/storage-settings.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { BY_A, NOTHING_FOUND, ViewSession } from "./view-session.ts"
 
 const QUORUM = { consistency: CONSISTENCY.quorum }

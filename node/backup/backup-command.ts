@@ -1,6 +1,6 @@
 // `belvedere backup` and `belvedere restore`. Exit codes: 1 for wrong usage, 2 when it could not be done.
 import { Command } from "commander"
-import { DEFAULTS, parseEndpoint } from "../config.ts"
+import { DEFAULTS, parseEndpoint } from "../settings/config.ts"
 import { type Target, askNode, run } from "../nodetool/ask.ts"
 import type { ListedMember } from "../nodetool/member-verbs.ts"
 import { sizeText } from "../nodetool/text.ts"

@@ -14,7 +14,7 @@ import { type AppendFile, type Disk, DiskError } from "../../runtime/disk.ts"
 import { Buffer, type Maybe } from "../../runtime/pure.ts"
 import { syncDirectory } from "../../storage/directory/sync-files.ts"
 import type { Log } from "../log.ts"
-import type { StorageSettings } from "../storage-settings.ts"
+import type { StorageSettings } from "../settings/storage-settings.ts"
 import { CHANGES_FOLDER, RECORD, encodeRecord, segmentPath, segmentsAmong } from "./change-segment.ts"
 
 const MAX_SEGMENT_BYTES = 16 * 1024 * 1024

@@ -2,7 +2,7 @@
 import type { Timer } from "../../runtime/clock.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
 import type { NodeBackup } from "../backup/backup-manifest.ts"
-import { OperationError } from "../member-operations.ts"
+import { OperationError } from "../admin/member-operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 import { type Controls, storageOf, wholeNumber, withAllData } from "./control.ts"
 

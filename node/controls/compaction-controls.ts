@@ -1,7 +1,7 @@
 // What is compacted and how fast; SSTables and indexes written anew.
 import { FULL_RANGE } from "../../data/token.ts"
-import { OperationError, UsageError } from "../member-operations.ts"
-import type { Answer } from "../operations.ts"
+import { OperationError, UsageError } from "../admin/member-operations.ts"
+import type { Answer } from "../admin/operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
 import type { NodeParts } from "../wire-node.ts"
 import { type Control, type Controls, storageOf, tableOf, tablesOf, wholeNumber } from "./control.ts"

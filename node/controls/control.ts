@@ -2,8 +2,8 @@
 // holds until the node is started again.
 import type { TableSchema } from "../../data/schema.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
-import { OperationError, UsageError } from "../member-operations.ts"
-import { type Answer, chosenTables } from "../operations.ts"
+import { OperationError, UsageError } from "../admin/member-operations.ts"
+import { type Answer, chosenTables } from "../admin/operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 
 /** Throws OperationError or UsageError. `body`: of the request. */

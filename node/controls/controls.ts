@@ -1,5 +1,5 @@
 // All controls by their verbs. Loaded when the first one is asked for.
-import type { Answer } from "../operations.ts"
+import type { Answer } from "../admin/operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 import { BACKUP_CONTROLS } from "./backup-controls.ts"
 import { COMPACTION_CONTROLS } from "./compaction-controls.ts"

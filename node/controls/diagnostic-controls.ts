@@ -3,7 +3,7 @@ import { jsonText } from "../../cql/functions/value-text.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { LogLevel } from "../log.ts"
-import { OperationError, UsageError } from "../member-operations.ts"
+import { OperationError, UsageError } from "../admin/member-operations.ts"
 import { type Controls, tableOf, wholeNumber } from "./control.ts"
 
 const LEVELS = new Map<string, LogLevel>([["ALL", "DEBUG"], ["TRACE", "DEBUG"], ["DEBUG", "DEBUG"], ["INFO", "INFO"], ["WARN", "WARN"], ["ERROR", "ERROR"]])

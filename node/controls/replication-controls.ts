@@ -1,6 +1,6 @@
 // Heartbeats, hints, the batch log, and catching up with the cluster.
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { OperationError, assassinate } from "../member-operations.ts"
+import { OperationError, assassinate } from "../admin/member-operations.ts"
 import { operationParts } from "../operation-parts.ts"
 import type { NodeParts } from "../wire-node.ts"
 import { type Controls, wholeNumber } from "./control.ts"

@@ -4,7 +4,7 @@ import { type AuditCategory, chosenCategories } from "../../coordinator/statemen
 import { type CidrGroup, canonicalCidr, groupsOfAddress } from "../../data/cidr.ts"
 import { rolesPatch } from "../../data/roles.ts"
 import { parseInet } from "../../data/types/inet.ts"
-import { OperationError, UsageError } from "../member-operations.ts"
+import { OperationError, UsageError } from "../admin/member-operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 import type { Controls } from "./control.ts"
 

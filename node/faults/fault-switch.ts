@@ -5,7 +5,7 @@ import { FaultyDisk } from "../../runtime/real/faulty-disk.ts"
 import type { LinkFault } from "../../runtime/real/link-faults.ts"
 import { MovableClock } from "../../runtime/real/movable-clock.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
-import type { ClaimAnswer, NodeWord } from "../local-node.ts"
+import type { ClaimAnswer, NodeWord } from "../local/local-node.ts"
 import { NO_FAULTS, type NodeFaults, readNodeFaults } from "./node-faults.ts"
 import { ReplyFaults, type ReplyFaultsParts } from "./reply-faults.ts"
 

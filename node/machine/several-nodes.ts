@@ -3,10 +3,10 @@
 // All get the same command line, and behind it what tells them apart: a directory, and an address or the next ports. They share the
 // memory and the rack. They live and end together, so that whoever supervises this process supervises them all.
 import { existsSync } from "node:fs"
-import type { NodeConfig } from "../config.ts"
-import { LocalNode, type NodeWord } from "../local-node.ts"
+import type { NodeConfig } from "../settings/config.ts"
+import { LocalNode, type NodeWord } from "../local/local-node.ts"
 import { createLog } from "../log.ts"
-import { MEMORY_SHARES } from "../memory.ts"
+import { MEMORY_SHARES } from "../settings/memory.ts"
 import { onStopSignal } from "../stop-signals.ts"
 
 export interface MachineOptions {

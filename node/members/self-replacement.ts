@@ -7,8 +7,8 @@
 // A crash at any point leaves a directory from which step 2 goes on. Nothing is deleted.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Disk } from "../../runtime/disk.ts"
-import type { NodeConfig } from "../config.ts"
-import type { Identity } from "../identity.ts"
+import type { NodeConfig } from "../settings/config.ts"
+import type { Identity } from "./identity.ts"
 import { isStateFile, makeDurableDirectory, readStateFile, syncDirectory, writeStateFile } from "../state-file.ts"
 
 const NOTE = "superseded"

@@ -1,7 +1,7 @@
 // `belvedere nodetool`: the verbs of Cassandra's nodetool that this server has, over a node's admin port. Exit codes are
 // nodetool's: 1 for wrong usage, 2 for an error of the node.
 import { Command, Option } from "commander"
-import { DEFAULTS } from "../config.ts"
+import { DEFAULTS } from "../settings/config.ts"
 import { type PrintingAsk, type Target, askNode, usageText } from "./ask.ts"
 import { addClusterVerbs } from "./cluster-verbs.ts"
 import { addControlVerbs } from "./control-verbs.ts"

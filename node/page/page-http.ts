@@ -10,7 +10,7 @@ import type { IncomingMessage, ServerResponse } from "node:http"
 import { dirname } from "node:path"
 import { text } from "node:stream/consumers"
 import { fileURLToPath } from "node:url"
-import { readControlPlace } from "../control-place.ts"
+import { readControlPlace } from "../local/control-place.ts"
 
 const ALLOWED = /^(GET \/cluster\/(watch|copies)(\?.*)?|POST \/cluster\/(faults|nodes\/\w+\/(start|kill|pause|resume)))$/
 

@@ -6,7 +6,7 @@ import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { int64Text } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { UsageError } from "../member-operations.ts"
+import { UsageError } from "../admin/member-operations.ts"
 import { PARTITIONER, type SystemSource } from "../system-tables/system-source.ts"
 import { type AnswerReport, type ReportParts } from "./report-parts.ts"
 

@@ -3,7 +3,7 @@ import { type LatencyHistogram, type Spread, spreadOf } from "../../coordinator/
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { TableFigures } from "../../coordinator/requests/timed-store.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
-import { UsageError } from "../member-operations.ts"
+import { UsageError } from "../admin/member-operations.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import { storedTablesOf } from "../system-tables/figures-rows.ts"
 import { type AnswerReport, type Report, type ReportParts } from "./report-parts.ts"

@@ -16,7 +16,7 @@ import type { Jobs } from "../../runtime/jobs.ts"
 import { Buffer, assert, digest } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Log } from "../log.ts"
-import { SUPERUSER, type SecuritySettings } from "../security-settings.ts"
+import { SUPERUSER, type SecuritySettings } from "../settings/security-settings.ts"
 import { LoginThrottle } from "./login-throttle.ts"
 
 export interface LoginsDeps {

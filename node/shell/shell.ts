@@ -6,7 +6,7 @@ import { createInterface } from "node:readline"
 import { gunzipSync } from "node:zlib"
 import { Client, auth, policies, types } from "cassandra-driver"
 import { Command } from "commander"
-import { DEFAULTS } from "../config.ts"
+import { DEFAULTS } from "../settings/config.ts"
 import { resultText } from "./result-text.ts"
 import { splitStatements } from "./split.ts"
 

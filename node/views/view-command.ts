@@ -3,9 +3,9 @@
 import { Command } from "commander"
 import type { JobStatus } from "../../coordinator/view-jobs/job-status.ts"
 import type { KnownFindings } from "../../coordinator/view-jobs/view-jobs.ts"
-import { DEFAULT_DATA, ask as askCluster } from "../cluster-command.ts"
-import type { ClusterWatch } from "../cluster-watch.ts"
-import { DEFAULTS } from "../config.ts"
+import { DEFAULT_DATA, ask as askCluster } from "../local/cluster-command.ts"
+import type { ClusterWatch } from "../local/cluster-watch.ts"
+import { DEFAULTS } from "../settings/config.ts"
 import { type Ask, type Target, askNode } from "../nodetool/ask.ts"
 
 const EXIT = { equal: 0, different: 1, trouble: 2 } as const

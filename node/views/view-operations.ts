@@ -3,7 +3,7 @@ import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-meta
 import type { ViewJobs } from "../../coordinator/view-jobs/view-jobs.ts"
 import { RequestError, UnavailableError } from "../../cql/errors.ts"
 import type { Schema } from "../../data/schema.ts"
-import { OperationError } from "../member-operations.ts"
+import { OperationError } from "../admin/member-operations.ts"
 
 /** So long a request for progress waits for the job's end. */
 const POLL_MS = 1000

@@ -6,7 +6,7 @@
 import { execFile } from "node:child_process"
 import { randomInt, randomUUID } from "node:crypto"
 import { promisify } from "node:util"
-import { DEFAULTS } from "../../node/config.ts"
+import { DEFAULTS } from "../../node/settings/config.ts"
 import { ClusterFaults, type FaultyNode } from "../../node/faults/cluster-faults.ts"
 import { type Parameters, askNode } from "../../node/nodetool/ask.ts"
 import { type SocketClient, connect } from "../client/socket-client.ts"

@@ -1,10 +1,10 @@
 // A simulated cluster as a testbed. Nothing here lets simulated time pass: somebody else runs the scheduler meanwhile, as fast as it
 // goes (scenario/simulate.ts) or in step with the real clock (embedded/pacer.ts).
-import type { NodeConfig } from "../../node/config.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
 import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/nodetool/ask.ts"
 import { operationParts } from "../../node/operation-parts.ts"
-import { type Answer, OPERATIONS } from "../../node/operations.ts"
+import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
 import type { NodePorts } from "../../node/ports.ts"
 import { stopNode } from "../../node/start-node.ts"
 import type { NodeParts } from "../../node/wire-node.ts"

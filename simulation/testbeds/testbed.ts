@@ -30,7 +30,7 @@ export interface Testbed {
   command(verb: NodeVerb, name: string): Promise<void>
   /** One more node joins. Resolves when it has its data. */
   add(): Promise<void>
-  /** What nodetool asks: node/operations.ts. */
+  /** What nodetool asks: node/admin/operations.ts. */
   operate(name: string, verb: string, parameters: Parameters): Promise<Readonly<Record<string, unknown>>>
   /** Ends all faults and pauses. Time that has passed stays so. */
   heal(): Promise<void>

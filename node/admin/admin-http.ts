@@ -1,0 +1,154 @@
+// Admin HTTP: /ready (200 once clients are served), /health (a JSON object), /metrics (for Prometheus), POST /operations/VERB (operations.ts), and on
+// nodes started for testing PUT /faults (faults/node-faults.ts), GET /watch and /replicas (page/node-watch.ts), and a page at / (page/page-http.ts).
+import { timingSafeEqual } from "node:crypto"
+import { isIP } from "node:net"
+import { hostname } from "node:os"
+import { buffer, text } from "node:stream/consumers"
+import type { IncomingMessage, Server, ServerResponse } from "node:http"
+import { createServer } from "../../runtime/real/http.ts"
+import type { Log } from "../log.ts"
+import type { KeyPlace, NodeWatch } from "../page/node-watch.ts"
+import { answerPage } from "../page/page-http.ts"
+import { loggedActivity } from "../system-tables/activity-rows.ts"
+import { SnapshotError } from "../../storage/directory/snapshots.ts"
+import { OperationError, UsageError } from "./member-operations.ts"
+import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
+
+/** A mutation of the largest size, and a schema, fit. */
+const MAX_BODY_BYTES = 64 * 1024 * 1024
+/** Asked many times a second. */
+const UNLOGGED = new Set(["repairprogress", "viewprogress", "backupread", "restorerows"])
+
+export interface TestingState {
+  /** Throws an Error that says what is wrong with the text. */
+  setFaults(text: string): void
+  watch(): NodeWatch
+  /** Throws an Error for the user. */
+  findKey(table: string, key: readonly string[] | string): KeyPlace
+  readonly dataDirectory: string
+}
+
+export interface AdminState {
+  ready(): boolean
+  /** What everything but /ready takes, as `authorization: Bearer TOKEN`. */
+  readonly token: string | null
+  /** Without a token everything is open, or only /ready. */
+  readonly isOpen: boolean
+  health(): Record<string, unknown>
+  /** Null on nodes that were not started for testing. */
+  readonly testing: TestingState | null
+  readonly operations: OperationParts
+  /** The operations of controls/controls.ts; null: there is no such one. */
+  control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null>
+  metrics(): string
+}
+
+/** Resolves with the server once it listens. */
+export function startAdminHttp(address: string, port: number, state: AdminState, log: Log): Promise<Server> {
+  const server = createServer((request, response) => {
+    try {
+      answer(request, response, state, log)
+    } catch (error) {
+      send(response, 400, { error: (error as Error).message })
+    }
+  })
+  return new Promise((resolve, reject) => {
+    server.once("error", reject)
+    server.listen(port, address, () => {
+      server.off("error", reject)
+      resolve(server)
+    })
+  })
+}
+
+function answer(request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+  const url = new URL(request.url ?? "/", "http://localhost")
+  // What a page asks of its cluster is judged there, by whose page it is (local-control.ts).
+  const isJudgedElsewhere = state.testing !== null && state.token === null && url.pathname.startsWith("/cluster/")
+  const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : refusalOf(request, state)
+  if (refusal !== null) return send(response, 403, { error: refusal })
+  switch (url.pathname) {
+    case "/ready":
+      return send(response, state.ready() ? 200 : 503, { ready: state.ready() })
+    case "/health":
+      return send(response, 200, state.health())
+    case "/metrics":
+      return sendText(response, 200, "text/plain; version=0.0.4; charset=utf-8", state.metrics())
+    case "/activity": {
+      const after = Number(url.searchParams.get("after") ?? 0)
+      if (Number.isNaN(after)) throw new Error("after: the sequence number of an entry is expected")
+      return send(response, 200, { activity: loggedActivity(state.operations.system).filter(({ sequence }) => sequence > after) })
+    }
+    case "/faults":
+      return takeFaults(request, response, state, log)
+    default:
+      if (state.testing !== null && answerTesting(url, request, response, state.testing)) return
+      if (url.pathname.startsWith("/operations/")) return operate(url, request, response, state, log)
+      return send(response, 404, { error: "known paths: /ready, /health, /metrics, /activity, /operations/VERB, /faults" })
+  }
+}
+
+function refusalOf({ headers }: IncomingMessage, { token, isOpen }: AdminState): string | null {
+  // Browsers say for which page they ask: any but the node's own could be anybody's.
+  if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`) return "not for other web pages"
+  if (token === null && !isOpen) return "operations from elsewhere need a token: start the node with --admin-token-file"
+  if (token === null) return isOwnName(headers.host ?? "localhost") ? null : "without a token the node is asked by its address"
+  const given = Buffer.from(headers.authorization ?? "")
+  const wanted = Buffer.from(`Bearer ${token}`)
+  return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
+}
+
+/** Whoever owns another name can make it lead to loopback, and a browser then takes this port for a part of their site (DNS rebinding). */
+function isOwnName(host: string): boolean {
+  const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1").toLowerCase()
+  return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase()
+}
+
+function operate(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+  const verb = url.pathname.slice("/operations/".length)
+  const operation = Object.hasOwn(OPERATIONS, verb) ? OPERATIONS[verb] : undefined
+  if (request.method !== "POST") return send(response, 405, { error: "POST" })
+  const isBounded = request.headers["transfer-encoding"] === undefined && Number(request.headers["content-length"] ?? 0) <= MAX_BODY_BYTES
+  if (!isBounded) return send(response, 413, { error: `a body says its length, which is at most ${MAX_BODY_BYTES}` })
+  if (!UNLOGGED.has(verb)) log.info(`Operation: ${verb} ${url.searchParams.toString()}`)
+  const run = async (): Promise<void> => {
+    const result = await (operation?.(state.operations, url.searchParams) ?? state.control(verb, url.searchParams, await buffer(request)))
+    send(response, result === null ? 404 : 200, result ?? { error: `there is no operation ${verb}: nodetool --help lists them` })
+  }
+  run().catch(
+    (error: unknown) => {
+      // What the user can do nothing about belongs in the log as well.
+      const isExpected = error instanceof OperationError || error instanceof SnapshotError
+      if (!isExpected) log.error(`Operation ${verb} failed: ${String(error)}`)
+      send(response, isExpected ? 400 : 500, { error: error instanceof Error ? error.message : String(error), ...(error instanceof UsageError ? { isUsage: true } : {}) })
+    },
+  )
+}
+
+/** True when the request was one of those that only nodes started for testing answer. */
+function answerTesting(url: URL, request: IncomingMessage, response: ServerResponse, testing: TestingState): boolean {
+  if (url.pathname === "/watch") send(response, 200, testing.watch())
+  else if (url.pathname === "/replicas") send(response, 200, testing.findKey(url.searchParams.get("table") ?? "", url.searchParams.get("text") ?? url.searchParams.getAll("key")))
+  else return answerPage(request, response, url.pathname, testing.dataDirectory)
+  return true
+}
+
+function takeFaults(request: IncomingMessage, response: ServerResponse, { testing }: AdminState, log: Log): void {
+  if (testing === null) return send(response, 403, { error: "this node was not started for testing (--testing): it takes no faults" })
+  if (request.method !== "PUT") return send(response, 405, { error: "PUT" })
+  text(request).then((body) => {
+    testing.setFaults(body)
+    log.info(`Faults: ${body}`)
+    send(response, 200, { ok: true })
+  }).catch((error: unknown) => send(response, 400, { error: (error as Error).message }))
+}
+
+function send(response: ServerResponse, status: number, body: object): void {
+  sendText(response, status, "application/json", JSON.stringify(body) + "\n")
+}
+
+function sendText(response: ServerResponse, status: number, type: string, text: string): void {
+  const bytes = Buffer.from(text)
+  response.writeHead(status, { "content-type": type, "content-length": bytes.length })
+  response.end(bytes)
+}

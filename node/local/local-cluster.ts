@@ -1,0 +1,183 @@
+// A cluster on this machine: each node an operating-system process of its own, as `npm start` and the process tests run it.
+// Nodes get addresses of their own (127.0.0.1, .2, .3 …); where only 127.0.0.1 exists, one address and a port each.
+import { existsSync, rmSync } from "node:fs"
+import { createServer } from "node:net"
+import { DEFAULTS } from "../settings/config.ts"
+import { ClusterFaults } from "../faults/cluster-faults.ts"
+import { LocalNode, type NodeEnd } from "./local-node.ts"
+import { type Layout, placeWords } from "../members/local-layout.ts"
+
+export interface LocalClusterOptions {
+  readonly nodes: number
+  /** Each node's data goes to `node1`, `node2` … below it. */
+  readonly directory: string
+  /** Nodes take faults. Default: they do. */
+  readonly testing?: boolean
+  readonly nativePort?: number
+  readonly listenPort?: number
+  readonly adminPort?: number
+  /** Of node1, IPv4; the others follow it. Default: 127.0.0.1. */
+  readonly firstAddress?: string
+  /** Default: one data centre with one rack. */
+  readonly layout?: Layout
+  readonly clusterName?: string
+  /** Further words for every node's command line. */
+  readonly nodeArguments?: readonly string[]
+  /** Log lines of the nodes; null: dropped. */
+  readonly output?: ((node: number, line: string) => void) | null
+  /** Called when a node ends that was not told to. */
+  readonly onEnd?: (node: LocalNode, end: NodeEnd) => void
+}
+
+/** The IPv4 address that is `count` behind `first`, in its last part. */
+export function addressAfter(first: string, count: number): string {
+  const dot = first.lastIndexOf(".")
+  return `${first.slice(0, dot)}.${Number(first.slice(dot + 1)) + count}`
+}
+
+/** True when a socket can be bound to the address, and to the port if one is named. */
+export function canBind(address: string, port = 0): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer()
+    server.once("error", () => resolve(false))
+    server.listen(port, address, () => server.close(() => resolve(true)))
+  })
+}
+
+export class LocalCluster {
+  readonly #nodes: LocalNode[] = []
+  readonly faults = new ClusterFaults(this.#nodes)
+  readonly #options: LocalClusterOptions
+  readonly #hasOwnAddresses: boolean
+  /** Those whose next start takes the place of the node that was there before. */
+  readonly #replacing = new Set<LocalNode>()
+
+  private constructor(options: LocalClusterOptions, hasOwnAddresses: boolean) {
+    this.#options = options
+    this.#hasOwnAddresses = hasOwnAddresses
+    for (let left = options.nodes; left > 0; left--) this.add()
+  }
+
+  get nodes(): readonly LocalNode[] {
+    return this.#nodes
+  }
+
+  /** Lays the cluster out; starts nothing. */
+  static async create(options: LocalClusterOptions): Promise<LocalCluster> {
+    const first = options.firstAddress ?? "127.0.0.1"
+    const ownAddresses = options.nodes === 1 || (await canBind(addressAfter(first, options.nodes - 1)))
+    return new LocalCluster(options, ownAddresses)
+  }
+
+  /** Lays one more node out, and starts nothing. */
+  add(): LocalNode {
+    const options = this.#options
+    const index = this.#freeIndex()
+    const portOffset = this.#hasOwnAddresses ? 0 : index
+    const place = {
+      address: this.#hasOwnAddresses ? addressAfter(options.firstAddress ?? "127.0.0.1", index) : "127.0.0.1",
+      nativePort: (options.nativePort ?? DEFAULTS.nativePort) + portOffset,
+      listenPort: (options.listenPort ?? DEFAULTS.listenPort) + portOffset,
+      adminPort: (options.adminPort ?? DEFAULTS.adminPort) + portOffset,
+      dataDirectory: `${options.directory}/node${index + 1}`,
+    }
+    const node: LocalNode = new LocalNode({
+      node: index + 1,
+      ...place,
+      words: () => [
+        "--data", place.dataDirectory, "--address", place.address, "--native-port", String(place.nativePort),
+        "--listen-port", String(place.listenPort), "--admin-address", place.address, "--admin-port", String(place.adminPort),
+        "--seeds", this.#nodes.map(({ address, listenPort }) => `${address}:${listenPort}`).join(","), ...(node === this.#nodes[0] && isNew(this.#nodes) ? ["--begin"] : []),
+        ...(this.#replacing.has(node) ? ["--replace", `${place.address}:${place.listenPort}`] : []),
+        ...(isNew(this.#nodes) ? ["--node-number", String(index + 1)] : []),
+        ...(options.layout === undefined ? [] : placeWords(options.layout, index)),
+        "--cluster-name", options.clusterName ?? DEFAULTS.clusterName,
+        ...(options.testing === false ? [] : this.#testingWords(node)), ...(options.nodeArguments ?? []),
+      ],
+      onLine: (line) => options.output?.(index + 1, line),
+      onEnd: (end) => options.onEnd?.(node, end),
+      // A fault may have come since its command line was written.
+      onReady: () => void this.faults.tell(node).catch(() => undefined),
+      onClaim: (id) => this.faults.claim(id),
+    })
+    this.#nodes.push(node)
+    this.#nodes.sort((a, b) => a.node - b.node)
+    return node
+  }
+
+  #testingWords(node: LocalNode): readonly string[] {
+    const faults = this.faults.of(node)
+    return faults === null ? ["--testing"] : ["--testing", "--faults", JSON.stringify(faults)]
+  }
+
+  /** The place of one that was removed, or the next one. */
+  #freeIndex(): number {
+    let index = 0
+    while (this.#nodes.some(({ node }) => node === index + 1)) index++
+    return index
+  }
+
+  /** A node that has left the cluster ends, with its data. */
+  async remove(node: LocalNode): Promise<void> {
+    await node.stop()
+    rmSync(node.dataDirectory, { recursive: true, force: true })
+    this.#nodes.splice(this.#nodes.indexOf(node), 1)
+  }
+
+  /** The node loses its data, and one with an empty disk takes its place. Resolves when it serves clients, with what it was to own. */
+  async replace(node: LocalNode): Promise<void> {
+    await node.kill()
+    rmSync(node.dataDirectory, { recursive: true, force: true })
+    this.#replacing.add(node)
+    try {
+      await node.start()
+    } finally {
+      this.#replacing.delete(node)
+    }
+  }
+
+  /** Nothing is left of data and faults. Resolves when as many nodes as there were serve clients, as a new cluster. */
+  async reset(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.kill()))
+    for (const { dataDirectory } of this.nodes) rmSync(dataDirectory, { recursive: true, force: true })
+    this.faults.forget()
+    await this.start()
+  }
+
+  /** Starts every node and resolves when all serve clients. */
+  async start(): Promise<void> {
+    await Promise.all(this.nodes.map((node) => node.start()))
+  }
+
+  startNode(number: number): Promise<void> {
+    return this.node(number).start()
+  }
+  stopNode(number: number): Promise<void> {
+    return this.node(number).stop()
+  }
+  killNode(number: number): Promise<void> {
+    return this.node(number).kill()
+  }
+
+  /** From now on no node is started, and one that ends is not reported: the cluster ends. */
+  retire(): void {
+    for (const node of this.nodes) node.retire()
+  }
+
+  /** Drains and stops every node, for good. */
+  async stop(): Promise<void> {
+    this.retire()
+    await Promise.all(this.nodes.map((node) => node.stop()))
+  }
+
+  node(number: number): LocalNode {
+    const node = this.nodes.find((each) => each.node === number)
+    if (node === undefined) throw new Error(`there is no node${number}`)
+    return node
+  }
+}
+
+/** No node has joined a cluster: there is none yet. */
+export function isNew(nodes: readonly Pick<LocalNode, "dataDirectory">[]): boolean {
+  return !nodes.some(({ dataDirectory }) => existsSync(`${dataDirectory}/metadata`))
+}

@@ -1,0 +1,137 @@
+// Who is up: every node sends every other a heartbeat. A peer is up while its link is up and the failure detector has not given it up.
+//
+// The envelope carries the metadata epoch, the payload what Raft wants to be known of a node all the time (raft/raft.ts): so
+// nobody sends messages when nothing happens.
+//
+//   u32  term
+//   u32  leader    0: none is known
+//   u32  index     of the leader: what is committed; of others: how far their log is the leader's
+//   u32  load      KiB of tables' files on the node's disk; left out by earlier builds
+//   u32  age       of the sender's disk (disk-age.ts); missing in earlier releases
+import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
+import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
+import type { Clock, Timer } from "../../runtime/clock.ts"
+import { LANE } from "../../runtime/network.ts"
+import { ByteReader } from "../../data/bytes.ts"
+import { FailureDetector } from "./failure-detector.ts"
+import type { RaftPulse } from "../raft/raft-messages.ts"
+
+export const HEARTBEAT_INTERVAL_MS = 200
+const PHI_CONVICT_THRESHOLD = 8
+
+export interface HeartbeatEvents {
+  up(node: number): void
+  down(node: number): void
+  heard(node: number, epoch: number, pulse: RaftPulse): void
+  /** Of this node's disk, and another one's. */
+  age(): number
+  aged(node: number, age: number): void
+  /** What this node's heartbeats say. */
+  pulse(): RaftPulse
+}
+
+export class Heartbeats implements Liveness {
+  readonly #router: MessageRouter
+  readonly #clock: Clock
+  readonly #peers: () => Iterable<number>
+  readonly #events: HeartbeatEvents
+  readonly #detector = new FailureDetector(PHI_CONVICT_THRESHOLD, HEARTBEAT_INTERVAL_MS)
+  readonly #linked = new Set<number>()
+  readonly #alive = new Set<number>()
+  /** In KiB. */
+  readonly #loads = new Map<number, number>()
+  /** Bytes of tables' files on this node's disk, for others to know. */
+  ownLoad = 0
+  /** An operator wants the others to take this node for down. */
+  isSilent = false
+  #timer: Timer | null = null
+  #lastBeatMs = NaN
+
+  /** `peers`: every member but this node, at each moment. */
+  constructor(router: MessageRouter, clock: Clock, peers: () => Iterable<number>, events: HeartbeatEvents) {
+    this.#router = router
+    this.#clock = clock
+    this.#peers = peers
+    this.#events = events
+    router.handle(VERB.heartbeat, (message) => {
+      this.#detector.heartbeat(message.from, clock.monotonicMs())
+      const payload = new ByteReader(message.bytes, message.at)
+      events.heard(message.from, message.epoch, { term: payload.uint32("term"), leader: payload.uint32("leader"), index: payload.uint32("index") })
+      if (payload.remaining >= 4) this.#loads.set(message.from, payload.uint32("load"))
+      if (payload.remaining >= 4) events.aged(message.from, payload.uint32("age"))
+      this.#judge(message.from)
+    })
+    router.onLink((peer, up) => {
+      if (up) this.#linked.add(peer)
+      else this.#linked.delete(peer)
+      if (up) this.beat()
+      this.#judge(peer)
+    })
+  }
+
+  start(): void {
+    this.#noticePause()
+    this.beat()
+    this.#timer = this.#clock.after(HEARTBEAT_INTERVAL_MS, () => this.start())
+    for (const peer of this.#peers()) this.#judge(peer)
+  }
+
+  /** Timers run before sockets are read: a node that slept would otherwise find everybody dead. */
+  #noticePause(): void {
+    const nowMs = this.#clock.monotonicMs()
+    const lateMs = nowMs - this.#lastBeatMs - HEARTBEAT_INTERVAL_MS
+    if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.forgive(lateMs)
+    this.#lastBeatMs = nowMs
+  }
+
+  stop(): void {
+    if (this.#timer !== null) this.#clock.cancel(this.#timer)
+    this.#timer = null
+    this.#lastBeatMs = NaN
+  }
+
+  get isBeating(): boolean {
+    return this.#timer !== null && !this.isSilent
+  }
+
+  /** A heartbeat to everybody now: also how others learn at once that an epoch has been applied. */
+  beat(): void {
+    if (this.isSilent) return
+    const { term, leader, index } = this.#events.pulse()
+    const out = this.#router.begin(VERB.heartbeat, 0, 0)
+    out.uint32(term)
+    out.uint32(leader)
+    out.uint32(index)
+    out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
+    out.uint32(this.#events.age())
+    for (const peer of this.#peers()) this.#router.send(peer, LANE.control)
+  }
+
+  isAlive(node: number): boolean {
+    return node === this.#router.self || this.#alive.has(node)
+  }
+
+  /** Bytes of tables' files on the node's disk; null: it never told. */
+  loadOf(node: number): number | null {
+    if (node === this.#router.self) return this.ownLoad
+    const kibibytes = this.#loads.get(node)
+    return kibibytes === undefined ? null : kibibytes * 1024
+  }
+
+  /** Suspicion that the node is down; see FailureDetector. */
+  phi(node: number): number {
+    return this.#detector.phi(node, this.#clock.monotonicMs())
+  }
+
+  #judge(peer: number): void {
+    const alive = this.#linked.has(peer) && this.#detector.isAlive(peer, this.#clock.monotonicMs())
+    if (alive === this.#alive.has(peer)) return
+    if (alive) {
+      this.#alive.add(peer)
+      this.#events.up(peer)
+    } else {
+      this.#alive.delete(peer)
+      this.#events.down(peer)
+    }
+  }
+}

@@ -1,0 +1,247 @@
+// The one question that a node asks others by address alone: may I be, with this name and address, a member? A node with an empty data
+// directory asks it, and a member whose addresses have changed. Only the leader of the metadata takes nodes in; the others name it.
+//
+//   question  [ "join", the asker's descriptor as JSON, tokens, whether it is listed first, whose place it takes: an address or a host id, or "" ]
+//   answers   [ "welcome", number, metadata state as JSON ]
+//             [ "refused", reason ]                   asking again does not help
+//             [ "redirect", address:port ]            of the leader
+//             [ "later", reason ]
+//             [ "empty", whether it is listed first, host id ]   no member either
+//
+// And a member that starts asks whether it still is one: [ "member?", host id ], answered by
+// [ "member", metadata epoch, whether it is, the highest age of its disk that was heard of, whether it was away for too long,
+//   whether all other owners are up ].
+//
+// A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
+import { mayBegin } from "../../coordinator/cluster/moves.ts"
+import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
+import { longestAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
+import type { NodeDescriptor } from "../../data/topology.ts"
+import type { JoinNetwork, NodeNetwork } from "../../runtime/network.ts"
+import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
+import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
+import type { DiskAge } from "./disk-age.ts"
+import type { Heartbeats } from "./heartbeats.ts"
+import type { Log } from "../log.ts"
+import type { Absences } from "./absences.ts"
+import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
+import type { MetadataService } from "../metadata/metadata-service.ts"
+import type { NodePorts } from "../ports.ts"
+
+const QUESTION_TIMEOUT_MS = 5000
+const MAX_HOPS = 3
+const MOVING: ControlMessage = ["later", "ownership is moving already: one node joins or leaves at a time"]
+
+export interface JoinQuestion {
+  readonly node: NodeDescriptor
+  readonly tokens: number
+  readonly isFirst: boolean
+  readonly replaced: string
+}
+
+export type JoinAnswer =
+  | { readonly kind: "welcome"; readonly membership: Membership }
+  | { readonly kind: "refused"; readonly reason: string }
+  | { readonly kind: "empty"; readonly isFirst: boolean; readonly hostId: string }
+  /** A member that cannot say yet. */
+  | { readonly kind: "later"; readonly reason: string }
+  | { readonly kind: "silent"; readonly reason: string }
+
+export interface Asker {
+  readonly config: NodeConfig
+  readonly hostId: string
+  readonly network: JoinNetwork
+}
+
+/** Asks a node, and the one that it names. Never rejects. */
+export async function askToJoin({ config, hostId, network }: Asker, target: string): Promise<JoinAnswer> {
+  const tokens = config.joinRing === false ? 0 : config.tokensPerNode
+  const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), tokens, isFirstSeed(config), config.replace ?? ""])
+  let asked = target
+  for (let hops = 0; hops < MAX_HOPS; hops++) {
+    const answer = await ask(network, asked, config.listenPort, question)
+    if (typeof answer === "string") return { kind: hops === 0 ? "silent" : "later", reason: answer }
+    const [kind, first, second] = answer
+    if (kind === "welcome") return welcome(Number(first), String(second))
+    if (kind === "refused") return { kind, reason: String(first) }
+    if (kind === "empty") return hops === 0 ? { kind, isFirst: first === true, hostId: String(second) } : { kind: "later", reason: `${asked} has not joined either` }
+    if (kind !== "redirect") return { kind: "later", reason: String(first) }
+    asked = String(first)
+  }
+  return { kind: "later", reason: "nobody says who takes nodes in" }
+}
+
+function welcome(self: number, text: string): JoinAnswer {
+  try {
+    return { kind: "welcome", membership: { self, state: JSON.parse(text) as MetadataState } }
+  } catch (error) {
+    return { kind: "later", reason: `a welcome that makes no sense: ${(error as Error).message}` }
+  }
+}
+
+async function ask(network: JoinNetwork, target: string, defaultPort: number, question: Uint8Array): Promise<ControlMessage | string> {
+  try {
+    const { address, port } = parseEndpoint(target, defaultPort)
+    return decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ?? `${target} answers nonsense`
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+/** What a node that starts again knows of itself. */
+export interface Returning {
+  readonly hostId: string
+  readonly epoch: number
+  /** Of its disk. */
+  readonly age: number
+}
+
+export interface NotBack {
+  /** It has left the cluster, its disk is an old copy, or deletions that it has missed may be purged. */
+  readonly why: "left" | "old" | "away"
+  readonly areOthersUp: boolean
+}
+
+/**
+ * Why the node may not come back, as somebody says who knows more than it. Null: nobody says so.
+ * Never rejects.
+ */
+export async function whyNotBack(network: JoinNetwork, { hostId, epoch, age }: Returning, targets: Iterable<string>, defaultPort: number): Promise<NotBack | null> {
+  const question = encodeControl(["member?", hostId])
+  const answers = await Promise.all(Array.from(targets, (target) => ask(network, target, defaultPort, question)))
+  const said = answers.filter((answer) => typeof answer !== "string" && answer[0] === "member")
+  const areOthersUp = said.some((answer) => answer[5] === true)
+  if (said.some((answer) => Number(answer[1]) > epoch && answer[2] === false)) return { why: "left", areOthersUp }
+  if (said.some((answer) => Number(answer[3] ?? 0) > age)) return { why: "old", areOthersUp }
+  // One node alone may have been the one that was cut off.
+  return said.filter((answer) => answer[4] === true).length * 2 > said.length ? { why: "away", areOthersUp } : null
+}
+
+/** Null: the bytes are no such question. Whoever reaches the port may send anything. */
+export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
+  const control = decodeControl(bytes)
+  if (control === null || control[0] !== "join") return null
+  const [, text, tokens, isFirst, replaced] = control
+  try {
+    const node = JSON.parse(String(text)) as NodeDescriptor
+    const isComplete = typeof node.hostId === "string" && typeof node.listenAddress === "string" && node.listenPort > 0 && Number.isInteger(tokens) && Number(tokens) >= 0
+    return isComplete ? { node, tokens: Number(tokens), isFirst: isFirst === true, replaced: typeof replaced === "string" ? replaced : "" } : null
+  } catch {
+    return null
+  }
+}
+
+/** What of a member answers others. */
+export interface Host {
+  readonly self: number
+  readonly config: NodeConfig
+  readonly network: NodeNetwork
+  readonly metadata: MetadataService
+  readonly heartbeats: Pick<Heartbeats, "isAlive">
+  readonly diskAge: Pick<DiskAge, "of">
+  readonly absences: Pick<Absences, "secondsOf">
+  readonly ports: Pick<NodePorts, "random">
+  readonly log: Log
+}
+
+/** Answers the questions of nodes that want to join. */
+export function answerJoins(host: Host): void {
+  // One after the other, so that no two get the same number or tokens.
+  let queue: Promise<void> = Promise.resolve()
+  host.network.onAnonymous((bytes, reply) => {
+    const [kind, hostId] = decodeControl(bytes) ?? []
+    if (kind === "member?") {
+      reply(encodeControl(memberAnswer(host, hostId)))
+      return
+    }
+    const question = readQuestion(bytes)
+    if (question === null) return
+    queue = queue.then(async () => {
+      try {
+        reply(encodeControl(await admit(host, question)))
+      } catch (error) {
+        host.log.warn(`A node could not join: ${(error as Error).message}`)
+      }
+    })
+  })
+}
+
+function memberAnswer({ metadata, heartbeats, diskAge, absences }: Host, hostId: unknown): ControlMessage {
+  const snapshot = metadata.current()
+  const nodes = [...snapshot.nodes.values()]
+  const member = nodes.find((node) => node.hostId === hostId)
+  if (member === undefined || member.lost !== undefined) return ["member", snapshot.epoch, false, 0]
+  const isLate = member.tokens.length > 0 && absences.secondsOf(member.node) > longestAbsenceSeconds(snapshot)
+  const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node))
+  return ["member", snapshot.epoch, true, diskAge.of(member.node), isLate, areOthersUp]
+}
+
+async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {
+  const { self, config, network, metadata, heartbeats, ports, log } = host
+  const { node: asked, tokens, replaced } = question
+  // Members are where they were heard last, which the metadata may not know yet.
+  const nodes = [...metadata.current().nodes.values()].map((node): NodeDescriptor => {
+    const heard = node.node === self ? { address: config.broadcastAddress, port: config.listenPort } : network.peerAddress(node.node)
+    return heard === null ? node : { ...node, listenAddress: heard.address, listenPort: heard.port }
+  })
+  const known = nodes.find((node) => node.hostId === asked.hostId)
+  const dead = known !== undefined || replaced === "" ? undefined : nodes.find((node) => node.hostId === replaced || node.listenAddress === replaced || `${node.listenAddress}:${node.listenPort}` === replaced)
+  const rival = nodes.find((node) => node !== dead && (known === undefined || node.lost === undefined) && node.hostId !== asked.hostId && node.listenAddress === asked.listenAddress && node.listenPort === asked.listenPort)
+  if (!metadata.isLeader) {
+    // Without the node whose disk was lost there may never be a leader to refuse the one that has taken its place.
+    const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length
+    if (rival !== undefined && known === undefined && !heartbeats.isAlive(rival.node) && votersUp * 2 <= metadata.voters.length) return ["refused", takenBy(rival)]
+    const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
+    return leader === undefined ? ["later", "no node leads the cluster at the moment"] : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
+  }
+  if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
+  // An earlier attempt to take the same place, whose disk is lost as well.
+  if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) return giveUp(host, rival)
+  // Members that start together may have been given each other's old addresses.
+  if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node))) return ["refused", takenBy(rival)]
+  if (known !== undefined) {
+    const { listenAddress, listenPort, nativeAddress, nativePort } = metadata.current().nodes.get(known.node) ?? known
+    const isThere = listenAddress === asked.listenAddress && listenPort === asked.listenPort && nativeAddress === asked.nativeAddress
+    if (!isThere || nativePort !== asked.nativePort) await metadata.propose({ kind: "addresses", node: asked })
+    return ["welcome", known.node, JSON.stringify(metadata.state())]
+  }
+  const hasData = metadata.state().schema.keyspaces.length > 0
+  if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node)) await metadata.propose({ kind: "remove", node: dead.node })
+  else if (replaced !== "" || (hasData && tokens > 0)) return moveIn(host, question, nodes, dead)
+  // Nodes of a new cluster come in any order. Later no number is used again.
+  const isWishFree = asked.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === asked.node)
+  const number = isWishFree ? asked.node : metadata.state().lastNode + 1
+  const node: NodeDescriptor = { ...asked, node: number, state: "normal", tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random) }
+  await metadata.propose({ kind: "node", node })
+  log.info(`${node.listenAddress}:${node.listenPort} state jump to NORMAL`)
+  return ["welcome", number, JSON.stringify(metadata.state())]
+}
+
+/** A node that has to be sent data first. */
+async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestion, nodes: readonly NodeDescriptor[], dead: NodeDescriptor | undefined): Promise<ControlMessage> {
+  const { metadata, heartbeats, ports, log } = host
+  if (replaced !== "" && dead === undefined) return ["refused", `Cannot replace ${replaced}: there is no such node`]
+  if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0)) return ["refused", `Cannot replace ${replaced}: join_ring differs`]
+  if (dead !== undefined && dead.dataCenter !== asked.dataCenter) return ["refused", `Cannot replace ${replaced}: it is in data centre ${dead.dataCenter}`]
+  // It may just have died.
+  if (dead !== undefined && heartbeats.isAlive(dead.node)) return ["later", `${replaced} is up: only a dead node can be replaced`]
+  const state = metadata.state()
+  if (!mayBegin(state, dead, asked)) return dead === undefined ? MOVING : giveUp(host, dead)
+  const isWishFree = asked.node > state.lastNode
+  const node: NodeDescriptor = { ...asked, node: isWishFree ? asked.node : state.lastNode + 1, state: "joining", tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random) }
+  await metadata.propose({ kind: "beginMove", move: { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 }, descriptor: node })
+  log.info(`${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`)
+  return ["welcome", node.node, JSON.stringify(metadata.state())]
+}
+
+/** The move that stands in the way may be waiting for this very node. */
+async function giveUp({ metadata }: Host, { node, lost }: NodeDescriptor): Promise<ControlMessage> {
+  if (lost === undefined) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+  return MOVING
+}
+
+function takenBy({ listenAddress, listenPort, hostId }: NodeDescriptor): string {
+  return `A node with address ${listenAddress}:${listenPort} already exists, with host id ${hostId}. Is this that node, with an empty disk? `
+    + `Start it with the data directory it had or, if that is lost, with --replace ${listenAddress}`
+}

@@ -1,0 +1,445 @@
+// The cluster metadata as this node knows them: what the metadata log (raft/) has committed, applied entry by entry.
+//
+//   proposed    proposals.ts hands a change to the leader, which appends it
+//   committed   a majority has saved it. This node saves that it is committed; the next start applies it whatever happens now
+//   applied     data that it voids is gone, the snapshot is adopted, whoever waits is woken. Only now is its epoch in this node's messages
+//
+// The whole state is a file of its own, written when data have been voided, so that no start does that twice, and when the log has
+// grown. A node that lacks entries which others have no more gets their state. Reads and writes of data never wait for any of this.
+import { type Change, type ClusterMetadata, type Snapshot, StaleSchemaError, type Unsubscribe } from "../../coordinator/cluster/cluster-metadata.ts"
+import { schemaPatch } from "../../coordinator/cluster/schema-patch.ts"
+import { type MetadataState, buildSnapshot, voidsData } from "../../coordinator/cluster/snapshot.ts"
+import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
+import type { Epoch, KeyspaceSchema } from "../../data/schema.ts"
+import { ofSharedState } from "../../runtime/bugs.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import { LANE } from "../../runtime/network.ts"
+import type { Maybe } from "../../runtime/pure.ts"
+import type { Random } from "../../runtime/random.ts"
+import { type ControlMessage, decodeControl, encodeControl } from "./control-message.ts"
+import { EpochWatch } from "./epoch-watch.ts"
+import { MetadataLease } from "./metadata-lease.ts"
+import { type Proposal, applyCommitted, applyEntry, logStart } from "./metadata-entry.ts"
+import { Proposals } from "./proposals.ts"
+import { chooseVoters } from "../raft/choose-voters.ts"
+import type { LogFile } from "../raft/log-file.ts"
+import { LogReplica } from "../raft/log-replica.ts"
+import type { RaftMessage, RaftPulse } from "../raft/raft-messages.ts"
+
+/** After an entry that this node's disk has refused. */
+const REFUSED_PAUSE_MS = 1000
+/** An epoch that others have comes by the log, unless the way from the leader is cut. */
+const FETCH_AFTER_MS = 200
+const ANSWER_MS = 300
+const SETTLE_AGAIN_MS = 20
+/** How long a change waits for members that are about to vote. */
+const VOTERS_MS = 1000
+/** For nodes that are a little behind. */
+const KEPT_ENTRIES = 100
+
+export interface MetadataServiceOptions {
+  /** What is on this node's disk. */
+  readonly state: MetadataState
+  /** One that was being applied by an earlier release and voids data: the log begins behind it. */
+  readonly unfinished?: MetadataState
+  readonly log: LogFile<Proposal>
+  /** Grows with every start of the node. */
+  readonly run: number
+  readonly router: MessageRouter
+  readonly clock: Clock
+  readonly random: Random
+  readonly system: readonly KeyspaceSchema[]
+  /** Voids the data that `next` is without, and makes `next` durable then. It counts only after that. */
+  readonly voidData: (next: MetadataState, snapshot: Snapshot, previous: Snapshot) => Promise<void>
+  /** Makes the state durable. */
+  readonly save: (state: MetadataState) => Promise<void>
+  /** Told when the disk refuses. Throws what is a bug. */
+  readonly failed: (error: unknown) => void
+  readonly isAlive: (node: number) => boolean
+}
+
+export class MetadataService implements ClusterMetadata {
+  readonly #options: MetadataServiceOptions
+  readonly #replica: LogReplica<Proposal>
+  readonly #proposals: Proposals
+  #state: MetadataState
+  #snapshot: Snapshot
+  /** States are applied one after the other. */
+  #queue: Promise<unknown> = Promise.resolve()
+  #isApplying = false
+  #isFetching = false
+  #nextRequest = 1
+  readonly #questions = new Map<number, (isLed: boolean) => void>()
+  readonly #epochs: EpochWatch
+  readonly #lease: MetadataLease
+  readonly #subscribers = new Set<(snapshot: Snapshot, previous: Snapshot) => void>()
+  readonly #heardAtMs = new Map<number, number>()
+  /** Proposals that are in the log since this node leads, by their numbers. */
+  readonly #appended = new Set<string>()
+  #appendedTerm = 0
+
+  constructor(options: MetadataServiceOptions) {
+    const { router, clock, random, log, run } = options
+    this.#options = options
+    // The store is opened with what is as it was; what voids data needs it.
+    this.#state = applyCommitted(options.state, log.saved, (state, next) => !voidsData(state, next))
+    this.#snapshot = buildSnapshot(this.#state, options.system, null)
+    this.#epochs = new EpochWatch(clock, this.#state.epoch, () => [...this.#snapshot.nodes.keys()].filter((node) => node !== router.self && options.isAlive(node)))
+    this.#replica = new LogReplica<Proposal>({
+      self: router.self, random: random.child("raft"), clock, file: log, failed: options.failed,
+      say: (to, message) => this.#say(to, 0, ["raft", JSON.stringify(message)]), sendState: (to) => this.#sendState(to), stepped: () => this.#stepped(),
+    })
+    this.#proposals = new Proposals({
+      self: router.self, run, clock, isLed: (change) => this.#isLed(change.kind === "schemaPatch" || change.kind === "truncate"), handOver: (proposal) => this.#handOver(proposal), silentVoters: (ms) => this.#silentVoters(ms),
+    })
+    this.#lease = new MetadataLease({
+      clock, epoch: () => this.#snapshot.epoch, leader: () => this.leader, isOnly: () => this.#snapshot.nodes.size <= 1,
+      isAnybodyUp: () => [...this.#snapshot.nodes.keys()].some((node) => node !== router.self && options.isAlive(node)),
+      ask: (leader, question) => this.#askNewest(leader, question), waitFor: (epoch, deadlineMs) => this.waitFor(epoch, deadlineMs),
+    })
+    router.handle(VERB.metadata, (message) => this.#receive(message))
+  }
+
+  /** REQUIRES: the router has started. */
+  start(): void {
+    this.#replica.setMembers([...this.#snapshot.nodes.keys()])
+    this.#replica.start()
+  }
+  stop(): void {
+    this.#replica.stop()
+  }
+
+  /** 0: none is known. */
+  get leader(): number {
+    return this.#replica.raft.leader
+  }
+  get voters(): readonly number[] {
+    return this.#replica.raft.voters
+  }
+  /** It leads, and has applied whatever was committed before. */
+  get isLeader(): boolean {
+    return this.#replica.raft.isReadyLeader && this.#state.epoch === this.#replica.raft.commit
+  }
+
+  current(): Snapshot {
+    return this.#snapshot
+  }
+  state(): MetadataState {
+    return this.#state
+  }
+
+  subscribe(fn: (snapshot: Snapshot, previous: Snapshot) => void): Unsubscribe {
+    this.#subscribers.add(fn)
+    return () => this.#subscribers.delete(fn)
+  }
+
+  async propose(change: Change): Promise<Epoch> {
+    if (change.kind !== "schema") return this.#proposals.make(change)
+    const { schema, schemaEpoch } = this.#state
+    if (change.expected !== schemaEpoch) throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${change.expected}`)
+    return this.#proposals.make({ kind: "schemaPatch", expected: change.expected, patch: schemaPatch(schema, change.schema), ...(change.owner === undefined ? {} : { owner: change.owner }) })
+  }
+
+  waitFor(epoch: Epoch, deadlineMs: number): Maybe<void> {
+    return this.#epochs.waitFor(epoch, deadlineMs)
+  }
+  /** Those that this node takes for dead may answer clients all the same: the leader knows how long. */
+  async waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean> {
+    const { clock } = this.#options
+    while (await this.#epochs.waitForAll(epoch, deadlineMs)) {
+      if (await this.#isSettled(epoch)) return true
+      if (clock.monotonicMs() >= deadlineMs) return false
+      await clock.sleep(SETTLE_AGAIN_MS)
+    }
+    return false
+  }
+  isInDoubt(nowMs: number): boolean {
+    return this.#lease.isInDoubt(nowMs)
+  }
+  reachedNewest(): Maybe<boolean> {
+    return this.#lease.reachedNewest()
+  }
+  appliedEpoch(node: number): Epoch {
+    return node === this.#options.router.self ? this.#snapshot.epoch : this.#epochs.of(node)
+  }
+
+  get pulse(): RaftPulse {
+    return this.#replica.raft.pulse
+  }
+
+  /** What the heartbeats say of a peer. */
+  heartbeat(node: number, epoch: Epoch, pulse: RaftPulse): void {
+    this.#heardAtMs.set(node, this.#options.clock.monotonicMs())
+    this.#lease.heard(epoch)
+    this.#replica.heartbeat(node, pulse)
+    if (epoch > this.#snapshot.epoch) this.#fetchLater(node, epoch)
+    this.#epochs.heard(node, epoch)
+  }
+  peerChanged(node: number, isUp: boolean): void {
+    this.#replica.peerChanged(node, isUp)
+  }
+
+  /** Applies what is committed, before the node serves anybody. REQUIRES: the store is open. */
+  catchUp(): Promise<void> {
+    return this.#enqueue(async () => {
+      const { unfinished, clock } = this.#options
+      while (unfinished !== undefined && !(await this.#apply(unfinished, true))) await clock.sleep(REFUSED_PAUSE_MS)
+      await this.#applyCommitted()
+    })
+  }
+
+  /** Adopts a state that came by another way than the log; resolves when this node's is at least as new, or its disk has refused it. */
+  install(state: MetadataState): Promise<void> {
+    return this.#enqueue(async () => {
+      if (state.epoch <= this.#state.epoch) return
+      if (await this.#apply(state, true)) this.#replica.raft.adopted(logStart(state))
+    })
+  }
+
+  // -- who leads, who votes
+
+  async #isLed(isForUsers: boolean): Promise<boolean> {
+    const { raft } = this.#replica
+    if (raft.leader === 0) return false
+    if (raft.leader === this.#options.router.self) return this.#takesChanges(isForUsers)
+    return this.#askLeader("leading?", isForUsers)
+  }
+
+  /** False also when no answer comes. */
+  #askLeader(question: string, about: boolean | number): Promise<boolean> {
+    const id = this.#nextRequest++
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.after(ANSWER_MS, () => answered(false))
+      const answered = (isLed: boolean): void => {
+        this.#questions.delete(id)
+        this.#options.clock.cancel(timer)
+        resolve(isLed)
+      }
+      this.#questions.set(id, answered)
+      this.#say(this.leader, id, [question, about])
+    })
+  }
+
+  /** Whether every node has applied the epoch, or answers no client by what it has. */
+  async #isSettled(epoch: Epoch): Promise<boolean> {
+    const { leader } = this
+    if (leader === 0) return false
+    return leader === this.#options.router.self ? this.#isSettledHere(epoch) : this.#askLeader("settled?", epoch)
+  }
+  /** As leader. */
+  #isSettledHere(epoch: Epoch): boolean {
+    const { router, isAlive } = this.#options
+    const { role, term } = this.#replica.raft
+    if (role !== "leader" || this.#snapshot.epoch < epoch) return false
+    return [...this.#snapshot.nodes.keys()].every((node) => node === router.self || this.#epochs.of(node) >= epoch || (!isAlive(node) && !this.#lease.mayBeLeased(node, term)))
+  }
+
+  #askNewest(leader: number, question: number): void {
+    if (leader === this.#options.router.self) void this.#answerNewest(leader, question)
+    else this.#say(leader, question, ["newest?"])
+  }
+  async #answerNewest(from: number, question: number): Promise<void> {
+    if (!(await this.#replica.isLeading())) return
+    const { term, commit } = this.#replica.raft
+    this.#lease.grant(from, term)
+    if (from === this.#options.router.self) this.#lease.answered(question, commit)
+    else this.#say(from, question, ["newest", commit])
+  }
+
+  /** As leader. Members that are about to vote do so before the first change that users count on. */
+  async #takesChanges(isForUsers: boolean): Promise<boolean> {
+    const { clock } = this.#options
+    const { raft } = this.#replica
+    const deadlineMs = clock.monotonicMs() + VOTERS_MS
+    while (isForUsers && raft.role === "leader" && (this.#nextVoters() !== null || !raft.canChangeVoters) && clock.monotonicMs() < deadlineMs) await clock.sleep(5)
+    return this.#replica.isLeading()
+  }
+
+  #nextVoters(): readonly number[] | null {
+    const { raft } = this.#replica
+    const { router, isAlive } = this.#options
+    return chooseVoters({
+      self: router.self, voters: raft.voters, members: [...this.#snapshot.nodes.values()].filter(({ tokens }) => tokens.length > 0),
+      goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)), isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= KEPT_ENTRIES,
+    })
+  }
+
+  #silenceMs(node: number): number {
+    const { router, clock } = this.#options
+    if (node === router.self) return 0
+    const heardAtMs = this.#heardAtMs.get(node)
+    if (heardAtMs === undefined) this.#heardAtMs.set(node, clock.monotonicMs())
+    return clock.monotonicMs() - (heardAtMs ?? clock.monotonicMs())
+  }
+
+  #silentVoters(ms: number): { readonly silent: readonly string[]; readonly all: number } {
+    const { voters } = this.#replica.raft
+    const silent = voters.filter((node) => this.#silenceMs(node) > ms)
+    return { silent: silent.map((node) => this.#snapshot.nodes.get(node)?.listenAddress ?? `node ${node}`), all: voters.length }
+  }
+
+  #handOver(proposal: Proposal): void {
+    const { raft } = this.#replica
+    if (raft.leader === this.#options.router.self) this.#append(proposal)
+    else if (raft.leader !== 0) this.#say(raft.leader, 0, ["propose", JSON.stringify(proposal)])
+  }
+
+  #append(proposal: Proposal): void {
+    const { raft } = this.#replica
+    if (raft.role !== "leader") return
+    if (raft.term !== this.#appendedTerm) this.#appended.clear()
+    this.#appendedTerm = raft.term
+    const key = `${proposal.by} ${proposal.run} ${proposal.number} ${proposal.change === null}`
+    if (this.#appended.has(key)) return
+    this.#appended.add(key)
+    this.#replica.propose(proposal)
+  }
+
+  // -- from the log to the snapshot
+
+  #stepped(): void {
+    const { raft } = this.#replica
+    if (raft.canChangeVoters) {
+      const voters = this.#nextVoters()
+      if (voters !== null) this.#replica.propose(null, voters)
+    }
+    if (this.#isApplying || raft.savedCommit <= this.#state.epoch) return
+    this.#isApplying = true
+    void this.#enqueue(async () => {
+      try {
+        await this.#applyCommitted()
+      } finally {
+        this.#isApplying = false
+      }
+    })
+  }
+
+  async #applyCommitted(): Promise<void> {
+    const { raft } = this.#replica
+    const { log, clock, failed } = this.#options
+    while (raft.savedCommit > this.#state.epoch) {
+      // Null: the log begins behind this state, and a newer one is on its way.
+      const entry = raft.log.get(this.#state.epoch + 1)
+      if (entry === null) return
+      try {
+        if (log.saved.commit < entry.index) await log.add({ commit: raft.savedCommit })
+      } catch (error) {
+        failed(error)
+        await clock.sleep(REFUSED_PAUSE_MS)
+        continue
+      }
+      if (!(await this.#apply(applyEntry(this.#state, entry), false))) await clock.sleep(REFUSED_PAUSE_MS)
+    }
+  }
+
+  /** False: the disk has refused it, and the state is as it was. */
+  async #apply(next: MetadataState, isOther: boolean): Promise<boolean> {
+    const { system, voidData, save, failed } = this.#options
+    const previous = this.#snapshot
+    const snapshot = buildSnapshot(next, system, previous)
+    try {
+      if (voidsData(this.#state, next)) await voidData(next, snapshot, previous)
+      // The log on this disk does not lead to it.
+      else if (isOther) await save(next)
+    } catch (error) {
+      // Data may be gone. What was committed counts all the same: it is tried again.
+      failed(ofSharedState(error))
+      return false
+    }
+    this.#state = next
+    this.#snapshot = snapshot
+    this.#adopted(previous)
+    // A state that came by another way may be far ahead of the log, which then begins anew behind it.
+    if (!isOther) await this.#shortenLog()
+    return true
+  }
+
+  #adopted(previous: Snapshot): void {
+    const { epoch, nodes } = this.#snapshot
+    for (const subscriber of this.#subscribers) subscriber(this.#snapshot, previous)
+    this.#replica.setMembers([...nodes.keys()])
+    this.#proposals.applied(this.#state)
+    this.#epochs.applied(epoch)
+  }
+
+  async #shortenLog(): Promise<void> {
+    const { raft } = this.#replica
+    const { log, save, failed } = this.#options
+    const first = this.#state.epoch - KEPT_ENTRIES
+    if (!log.isLong || first <= raft.log.start.index) return
+    try {
+      await save(this.#state)
+      raft.log.startAt(first)
+      const { start } = raft.log
+      await log.replace((saved) => ({ ...saved, start, entries: saved.entries.filter(({ index }) => index > start.index) }))
+    } catch (error) {
+      // It stays long, and is tried again with the next entry.
+      failed(error)
+    }
+  }
+
+  async #enqueue(work: () => Promise<void>): Promise<void> {
+    const result = this.#queue.then(work)
+    this.#queue = result.catch(() => undefined)
+    // In a promise of its own: a bug that nobody waits for must end the process.
+    await result
+  }
+
+  // -- messages
+
+  #fetchLater(from: number, epoch: Epoch): void {
+    if (this.#isFetching) return
+    this.#isFetching = true
+    this.#options.clock.after(FETCH_AFTER_MS, () => {
+      this.#isFetching = false
+      if (epoch > this.#state.epoch && !this.#isApplying) this.#say(from, 0, ["fetch", this.#state.epoch])
+    })
+  }
+
+  #sendState(to: number): void {
+    this.#say(to, 0, ["state", JSON.stringify(this.#state)])
+  }
+
+  #say(to: number, requestId: number, message: ControlMessage): void {
+    const { router } = this.#options
+    router.begin(VERB.metadata, 0, requestId).bytes(encodeControl(message))
+    router.send(to, LANE.control)
+  }
+
+  #receive({ from, requestId, bytes, at }: Message): void {
+    const control = decodeControl(bytes.subarray(at))
+    if (control === null) return
+    const [kind, content] = control
+    switch (kind) {
+      case "raft":
+        this.#replica.receive(from, JSON.parse(String(content)) as RaftMessage<Proposal>)
+        return
+      case "leading?":
+        void this.#takesChanges(content === true).then((isLeading) => this.#say(from, requestId, ["leading", isLeading]))
+        return
+      case "leading":
+        this.#questions.get(requestId)?.(content === true)
+        return
+      case "settled?":
+        this.#say(from, requestId, ["leading", this.#isSettledHere(Number(content))])
+        return
+      case "newest?":
+        void this.#answerNewest(from, requestId)
+        return
+      case "newest":
+        this.#lease.answered(requestId, Number(content))
+        return
+      case "propose":
+        this.#append(JSON.parse(String(content)) as Proposal)
+        return
+      case "fetch":
+        if (this.#state.epoch > Number(content)) this.#sendState(from)
+        return
+      case "state":
+        void this.install(JSON.parse(String(content)) as MetadataState)
+        return
+      default:
+        return
+    }
+  }
+}

@@ -1,0 +1,46 @@
+import { writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { expect, test } from "vitest"
+import { encryptionSettings, secretOf } from "../security/encryption-settings.ts"
+import { securitySettings } from "./security-settings.ts"
+
+const WORDS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }
+
+test("the superuser's password is the environment's, Cassandra's when asked for, else made up", () => {
+  const passwordOf = (words: object, environment: NodeJS.ProcessEnv): string | null => securitySettings({ ...WORDS, ...words }, environment).superuserPassword
+  expect(passwordOf({}, {})).toBeNull()
+  expect(passwordOf({}, { CASSANDRA_SUPERUSER_PASSWORD: "" })).toBeNull()
+  expect(passwordOf({}, { CASSANDRA_SUPERUSER_PASSWORD: "mine" })).toBe("mine")
+  expect(passwordOf({ defaultSuperuser: true }, {})).toBe("cassandra")
+})
+
+test("permissions need logins", () => {
+  expect(() => securitySettings({ ...WORDS, authorizer: "CassandraAuthorizer" }, {})).toThrow("AllowAllAuthenticator can't be used with CassandraAuthorizer")
+})
+
+test("encryption options are cassandra.yaml's", () => {
+  expect(encryptionSettings("client", "{enabled: false, keystore: x}")).toBeNull()
+  expect(encryptionSettings("client", "{enabled: true, optional: true, keystore: n.p12, keystore_password: 123, truststore: ca.pem, require_client_auth: optional, protocol: TLSv1.3}")).toEqual({
+    files: { keystore: "n.p12", keystorePassword: "123", truststore: "ca.pem", minVersion: "TLSv1.3" }, isOptional: true, clientCertificates: "optional", verifiesEndpoint: false,
+  })
+  expect(encryptionSettings("server", "{internode_encryption: all, keystore: n.pem, truststore: ca.pem, require_endpoint_verification: true}")).toMatchObject({ clientCertificates: "required", verifiesEndpoint: true })
+  expect(encryptionSettings("server", "{keystore: n.pem}")).toBeNull()
+})
+
+test.each([
+  ["client", "nothing", "expected settings"], ["client", "{enabled: true}", "keystore is missing"], ["client", "{enabled: yes please}", "enabled is true or false"],
+  ["client", "{enabled: true, key: n.pem}", "there is no key"], ["client", "{enabled: true, keystore: n.pem, require_client_auth: true}", "only be checked with a truststore"],
+  ["server", "{internode_encryption: dc, keystore: n.pem}", "internode_encryption is all or none"], ["server", "{internode_encryption: all, keystore: n.pem}", "only be checked with a truststore"],
+  ["client", "{enabled: true, keystore: n.pem, protocol: SSLv3}", "protocol is TLS"],
+] as const)("%s %s: %s", (side, text, message) => {
+  expect(() => encryptionSettings(side, text)).toThrow(message)
+})
+
+test("a secret is the first line of its file, and not a short one", () => {
+  const path = join(tmpdir(), `secret-${process.pid}`)
+  writeFileSync(path, "  0123456789abcdef  \nmore\n")
+  expect(secretOf(path)).toBe("0123456789abcdef")
+  writeFileSync(path, "short\n")
+  expect(() => secretOf(path)).toThrow("at least 16 characters")
+})

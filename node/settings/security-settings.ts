@@ -1,0 +1,141 @@
+// Who may come in and who may do what: options by the names of cassandra.yaml.
+import { type Command, InvalidArgumentError, Option } from "commander"
+import type { NetworkRules } from "../../coordinator/statements/access.ts"
+import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
+import { type EncryptionSettings, encryptionSettings, secretOf } from "../security/encryption-settings.ts"
+
+export interface SecuritySettings extends NetworkRules {
+  /** PasswordAuthenticator. Without it nobody logs in, and everybody may do everything. */
+  readonly hasLogins: boolean
+  /** CassandraAuthorizer. */
+  readonly hasPermissions: boolean
+  /** Of the role `cassandra`, made when there are no roles; null: one is made up and said in the log. */
+  readonly superuserPassword: string | null
+  /** Passwords are hashed 2 to the power of this often. */
+  readonly hashRounds: number
+  /** TLS for clients; null: none. */
+  readonly clientEncryption: EncryptionSettings | null
+  /** TLS between nodes. */
+  readonly serverEncryption: EncryptionSettings | null
+  /** Nodes that do not know it are no nodes; null: there is none. */
+  readonly clusterSecret: string | null
+  /** What operations on the admin port take; null: nothing, and there are none but on loopback. */
+  readonly adminToken: string | null
+  /** Connections of clients, in all and from one address; Infinity: as many as come. */
+  readonly maxConnections: number
+  readonly maxConnectionsPerAddress: number
+  /** Of all clients together; Infinity: no limit. */
+  readonly maxRequestsPerSecond: number
+  readonly maxBytesInFlight: number
+  readonly maxFrameBytes: number
+  /** Connections without a request for so long are closed; Infinity: never. */
+  readonly idleTimeoutMs: number
+  /** What the audit log holds; none: there is no such log. */
+  readonly auditCategories: readonly AuditCategory[]
+}
+
+/** The role that a cluster begins with. */
+export const SUPERUSER = "cassandra"
+const MEBIBYTE = 1024 * 1024
+
+export const OPEN: SecuritySettings = {
+  hasLogins: false, hasPermissions: false, superuserPassword: null, hashRounds: 10, clientEncryption: null, serverEncryption: null, clusterSecret: null, adminToken: null,
+  maxConnections: Infinity, maxConnectionsPerAddress: Infinity, auditCategories: [],
+  maxRequestsPerSecond: Infinity, maxBytesInFlight: 128 * MEBIBYTE, maxFrameBytes: 16 * MEBIBYTE, idleTimeoutMs: Infinity,
+  checksDataCenters: true, cidrMode: "ENFORCE", checksSuperuserCidrs: false,
+}
+
+const PACKAGE = "org.apache.cassandra.auth."
+
+export interface SecurityWords {
+  readonly authenticator: string
+  readonly authorizer: string
+  readonly defaultSuperuser: boolean
+  readonly clientEncryptionOptions?: string
+  readonly serverEncryptionOptions?: string
+  readonly clusterSecretFile?: string
+  readonly adminTokenFile?: string
+  readonly auditLog?: readonly AuditCategory[]
+  readonly nativeTransportMaxConcurrentConnections?: number
+  readonly nativeTransportMaxConcurrentConnectionsPerIp?: number
+  readonly nativeTransportMaxRequestsPerSecond?: number
+  readonly nativeTransportMaxRequestDataInFlight?: number
+  readonly nativeTransportMaxFrameSize?: number
+  readonly nativeTransportIdleTimeout?: number
+  readonly networkAuthorizer?: string
+  readonly cidrAuthorizer?: string
+  readonly cidrAuthorizerMode?: "MONITOR" | "ENFORCE"
+  readonly cidrChecksForSuperusers?: boolean
+}
+
+function categories(text: string): readonly AuditCategory[] {
+  if (text === "all") return AUDIT_CATEGORIES
+  return text.split(",").map((name) => {
+    const found = AUDIT_CATEGORIES.find((category) => category === name.toUpperCase())
+    if (found === undefined) throw new InvalidArgumentError(`expected all, or some of ${AUDIT_CATEGORIES.join(",")}`)
+    return found
+  })
+}
+
+function count(text: string): number {
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError("expected a whole number from 1")
+  return Number(text)
+}
+
+export function addSecurityOptions(command: Command): void {
+  const oneOf = (...names: string[]) => (text: string): string => {
+    const name = text.startsWith(PACKAGE) ? text.slice(PACKAGE.length) : text
+    if (!names.includes(name)) throw new InvalidArgumentError(`expected ${names.join(" or ")}`)
+    return name
+  }
+  command
+    .addOption(new Option("--authenticator <class>", "PasswordAuthenticator: clients log in").argParser(oneOf("AllowAllAuthenticator", "PasswordAuthenticator")).default("AllowAllAuthenticator"))
+    .addOption(new Option("--authorizer <class>", "CassandraAuthorizer: they may do what was granted to them").argParser(oneOf("AllowAllAuthorizer", "CassandraAuthorizer")).default("AllowAllAuthorizer"))
+    .option("--default-superuser", "begin with the role cassandra and the password cassandra, as test suites expect it", false)
+    .option("--client-encryption-options <settings>", "TLS for clients, as in cassandra.yaml: {enabled: true, keystore: node.pem}")
+    .option("--server-encryption-options <settings>", "TLS between nodes: {internode_encryption: all, keystore: node.pem, truststore: ca.pem}")
+    .option("--cluster-secret-file <file>", "nodes that do not know the secret in it are refused")
+    .option("--admin-token-file <file>", "operations on the admin port take the token in it")
+    .option("--audit-log <categories>", `keep a record of what clients do: all, or some of ${AUDIT_CATEGORIES.join(",")}`, categories)
+    .option("--native-transport-max-concurrent-connections <count>", "more connections of clients are closed at once", count)
+    .option("--native-transport-max-concurrent-connections-per-ip <count>", "the same for each address", count)
+    .option("--native-transport-max-requests-per-second <count>", "of all clients together; more are refused as overload", count)
+    .option("--native-transport-max-request-data-in-flight <mebibytes>", "of all clients together (default: 128)", count)
+    .option("--native-transport-max-frame-size <mebibytes>", "of one request (default: 16)", count)
+    .option("--native-transport-idle-timeout <ms>", "connections without a request for so long are closed", count)
+    .option("--network-authorizer <class>", "AllowAllNetworkAuthorizer: ACCESS TO DATACENTERS does not count",
+      oneOf("AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"))
+    .option("--cidr-authorizer <class>", "AllowAllCIDRAuthorizer: ACCESS FROM CIDRS does not count",
+      oneOf("AllowAllCIDRAuthorizer", "CassandraCIDRAuthorizer"))
+    .option("--cidr-authorizer-mode <mode>", "MONITOR: logins from elsewhere are only logged (default: ENFORCE)", oneOf("MONITOR", "ENFORCE"))
+    .option("--cidr-checks-for-superusers", "ACCESS FROM CIDRS counts for superusers, too")
+}
+
+/** Throws an Error for what does not go together. */
+export function securitySettings({ authenticator, authorizer, defaultSuperuser, ...words }: SecurityWords, environment: NodeJS.ProcessEnv): SecuritySettings {
+  const hasLogins = authenticator === "PasswordAuthenticator"
+  const hasPermissions = authorizer === "CassandraAuthorizer"
+  if (hasPermissions && !hasLogins) throw new Error("AllowAllAuthenticator can't be used with CassandraAuthorizer")
+  const given = environment["CASSANDRA_SUPERUSER_PASSWORD"] ?? ""
+  return {
+    ...OPEN, hasLogins, hasPermissions, superuserPassword: defaultSuperuser ? "cassandra" : given === "" ? null : given,
+    clientEncryption: encryptionSettings("client", words.clientEncryptionOptions), serverEncryption: encryptionSettings("server", words.serverEncryptionOptions),
+    clusterSecret: words.clusterSecretFile === undefined ? null : secretOf(words.clusterSecretFile),
+    auditCategories: words.auditLog ?? [],
+    maxRequestsPerSecond: words.nativeTransportMaxRequestsPerSecond ?? Infinity, idleTimeoutMs: words.nativeTransportIdleTimeout ?? Infinity,
+    maxBytesInFlight: bytesOf(words.nativeTransportMaxRequestDataInFlight) ?? OPEN.maxBytesInFlight,
+    maxFrameBytes: bytesOf(words.nativeTransportMaxFrameSize) ?? OPEN.maxFrameBytes,
+    checksDataCenters: words.networkAuthorizer !== "AllowAllNetworkAuthorizer", checksSuperuserCidrs: words.cidrChecksForSuperusers === true,
+    cidrMode: words.cidrAuthorizer === "AllowAllCIDRAuthorizer" ? "OFF" : (words.cidrAuthorizerMode ?? "ENFORCE"),
+    maxConnections: words.nativeTransportMaxConcurrentConnections ?? Infinity, maxConnectionsPerAddress: words.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
+    adminToken: words.adminTokenFile === undefined ? null : secretOf(words.adminTokenFile),
+  }
+}
+
+function bytesOf(mebibytes: number | undefined): number | undefined {
+  return mebibytes === undefined ? undefined : mebibytes * MEBIBYTE
+}
+
+export function securitySettingRows({ hasLogins, hasPermissions }: SecuritySettings): [string, string][] {
+  return [["authenticator", hasLogins ? "PasswordAuthenticator" : "AllowAllAuthenticator"], ["authorizer", hasPermissions ? "CassandraAuthorizer" : "AllowAllAuthorizer"]]
+}

@@ -1,0 +1,182 @@
+// A node's settings of its storage, by cassandra.yaml's names: what the command line takes, what system_views.settings shows,
+// what the store is opened with.
+import { type Command, Option } from "commander"
+import { MAX_MESSAGE_SIZE } from "../../runtime/real/network-frame.ts"
+import type { CommitLogSync } from "../../storage/log/commit-log.ts"
+import { availableMemory } from "./memory.ts"
+import { type CommitFailurePolicy, DEFAULT_STORE_OPTIONS, type DiskFailurePolicy, type StoreOptions } from "../../storage/tables/store-options.ts"
+
+export interface StorageSettings {
+  readonly commitlogSync: CommitLogSync
+  readonly commitlogSyncPeriodMs: number
+  readonly commitlogSyncGroupWindowMs: number
+  readonly commitlogSegmentSizeBytes: number
+  readonly commitlogTotalSpaceBytes: number
+  readonly commitFailurePolicy: CommitFailurePolicy
+  readonly diskFailurePolicy: DiskFailurePolicy
+  /** Of blocks of data files, decompressed. */
+  readonly fileCacheSizeBytes: number
+  readonly vectorCacheSizeBytes: number
+  readonly concurrentCompactors: number
+  /** Of all compactions together; 0: no limit. */
+  readonly compactionThroughputBytes: number
+  /** What this node sends in a second to those that copy its rows; 0: no limit. */
+  readonly streamThroughputBytes: number
+  /** A node that has been away for longer, or for which more is kept, gets no more hints. */
+  readonly maxHintWindowMs: number
+  readonly maxHintsBytesPerHost: number
+  /** Of commit log that is kept for the views of nodes that are away. */
+  readonly maxViewBacklogBytes: number
+  /** Owed to replicas of views that are up: from a tenth of it on writes to tables with views are throttled, from all of it refused. */
+  readonly maxPendingViewUpdates: number
+  /** What a busy node sends to those that were away; 0: no limit. */
+  readonly catchUpRowsPerSecond: number
+  /** Change data capture: whether this node does it, how much it keeps, and whether writes are refused beyond or old changes dropped. */
+  readonly cdcEnabled: boolean
+  readonly cdcTotalSpaceBytes: number
+  readonly cdcBlockWrites: boolean
+}
+
+const MEBIBYTE = 1024 * 1024
+
+/** Less where there is little memory: a 16th of it. */
+export function fileCacheSizeFor(memoryBytes: number): number {
+  return Math.min(DEFAULT_STORE_OPTIONS.blockCacheBytes, Math.max(1, Math.floor(memoryBytes / 16 / MEBIBYTE)) * MEBIBYTE)
+}
+
+export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
+  commitlogSync: DEFAULT_STORE_OPTIONS.commitlogSync,
+  commitlogSyncPeriodMs: DEFAULT_STORE_OPTIONS.commitlogSyncPeriodMs,
+  commitlogSyncGroupWindowMs: DEFAULT_STORE_OPTIONS.commitlogSyncGroupWindowMs,
+  commitlogSegmentSizeBytes: DEFAULT_STORE_OPTIONS.commitlogSegmentBytes,
+  commitlogTotalSpaceBytes: DEFAULT_STORE_OPTIONS.commitlogTotalBytes,
+  commitFailurePolicy: DEFAULT_STORE_OPTIONS.commitFailurePolicy,
+  diskFailurePolicy: DEFAULT_STORE_OPTIONS.diskFailurePolicy,
+  fileCacheSizeBytes: fileCacheSizeFor(availableMemory()),
+  vectorCacheSizeBytes: Math.ceil(availableMemory() / 8 / MEBIBYTE) * MEBIBYTE,
+  concurrentCompactors: DEFAULT_STORE_OPTIONS.concurrentCompactors,
+  compactionThroughputBytes: DEFAULT_STORE_OPTIONS.compactionThroughputBytes,
+  streamThroughputBytes: 64 * MEBIBYTE,
+  maxHintWindowMs: 3 * 3_600_000,
+  maxHintsBytesPerHost: 1024 * MEBIBYTE,
+  maxViewBacklogBytes: 1024 * MEBIBYTE,
+  maxPendingViewUpdates: 2_000_000,
+  catchUpRowsPerSecond: 5000,
+  cdcEnabled: true,
+  cdcTotalSpaceBytes: 4096 * MEBIBYTE,
+  cdcBlockWrites: true,
+}
+
+/** As commander names the options that `addStorageOptions` adds. */
+export interface StorageWords {
+  readonly commitlogSync: CommitLogSync
+  readonly commitlogSyncPeriod: number
+  readonly commitlogSyncGroupWindow: number
+  readonly commitlogSegmentSize: number
+  readonly commitlogTotalSpace: number
+  readonly commitFailurePolicy: CommitFailurePolicy
+  readonly diskFailurePolicy: DiskFailurePolicy
+  readonly fileCacheSize: number
+  readonly vectorCacheSize: number
+  readonly concurrentCompactors: number
+  readonly compactionThroughput: number
+  readonly streamThroughputOutbound: number
+  readonly maxHintWindow: number
+  readonly maxHintsSizePerHost: number
+  readonly maxViewBacklogSize: number
+  readonly maxPendingViewUpdates: number
+  readonly catchUpRate: number
+  readonly cdc: boolean
+  readonly cdcTotalSpace: number
+  readonly cdcBlockWrites: boolean
+}
+
+/** `integer` makes a parser of whole numbers within bounds. */
+export function addStorageOptions(command: Command, integer: (least: number, most: number) => (text: string) => number): Command {
+  const defaults = DEFAULT_STORAGE_SETTINGS
+  const policies = ["stop", "stop_commit", "ignore", "die"]
+  const diskPolicies = ["stop", "stop_paranoid", "best_effort", "ignore", "die"]
+  return command
+    .addOption(new Option("--commitlog-sync <mode>", "when a write is acknowledged").choices(["periodic", "batch", "group"]).default(defaults.commitlogSync))
+    .option("--commitlog-sync-period <ms>", "the log is synced at least so often", integer(1, 3_600_000), defaults.commitlogSyncPeriodMs)
+    .option("--commitlog-sync-group-window <ms>", "time between syncs of mode group", integer(1, 60_000), defaults.commitlogSyncGroupWindowMs)
+    .option("--commitlog-segment-size <mebibytes>", "size of a log file; a mutation is at most half of it, and 16 MiB", integer(1, 2047), defaults.commitlogSegmentSizeBytes / MEBIBYTE)
+    .option("--commitlog-total-space <mebibytes>", "tables that hold more log than this back are flushed", integer(1, 1_048_576), defaults.commitlogTotalSpaceBytes / MEBIBYTE)
+    .addOption(new Option("--commit-failure-policy <policy>", "when the disk under the log fails").choices(policies).default(defaults.commitFailurePolicy))
+    .addOption(new Option("--disk-failure-policy <policy>", "when a data file cannot be read or written").choices(diskPolicies).default(defaults.diskFailurePolicy))
+    .option("--file-cache-size <mebibytes>", "memory for blocks of data files", integer(1, 1_048_576), defaults.fileCacheSizeBytes / MEBIBYTE)
+    .option("--vector-cache-size <mebibytes>", "memory for vectors that are searched", integer(0, 16_777_216), defaults.vectorCacheSizeBytes / MEBIBYTE)
+    .option("--concurrent-compactors <count>", "compactions that run at once, each on a thread of its own", integer(1, 64), defaults.concurrentCompactors)
+    .option("--compaction-throughput <mebibytes>", "what all compactions read in a second; 0: no limit", integer(0, 1_048_576), defaults.compactionThroughputBytes / MEBIBYTE)
+    .option("--stream-throughput-outbound <mebibytes>", "what a node sends in a second to those that copy its rows; 0: no limit", integer(0, 1_048_576), defaults.streamThroughputBytes / MEBIBYTE)
+    .option("--max-hint-window <ms>", "a node that is away for longer gets no more hints", integer(0, 2 ** 40), defaults.maxHintWindowMs)
+    .option("--max-hints-size-per-host <mebibytes>", "hints kept for one node; 0: no limit", integer(0, 1_048_576), defaults.maxHintsBytesPerHost / MEBIBYTE)
+    .option("--max-pending-view-updates <count>", "with more, writes to tables with views are refused", integer(1, 2 ** 31), defaults.maxPendingViewUpdates)
+    .option("--max-view-backlog-size <mebibytes>", "commit log kept for views of nodes that are away", integer(1, 1_048_576), defaults.maxViewBacklogBytes / MEBIBYTE)
+    .option("--catch-up-rate <rows>", "what a busy node sends in a second to those that were away; 0: no limit", integer(0, 1e9), defaults.catchUpRowsPerSecond)
+    .option("--no-cdc", "capture no changes on this node, whatever tables say")
+    .option("--cdc-total-space <mebibytes>", "captured changes that are kept", integer(1, 1_048_576), defaults.cdcTotalSpaceBytes / MEBIBYTE)
+    .option("--no-cdc-block-writes", "beyond that drop the oldest changes instead of refusing writes")
+}
+
+export function storageSettings(words: StorageWords): StorageSettings {
+  return {
+    commitlogSync: words.commitlogSync,
+    commitlogSyncPeriodMs: words.commitlogSyncPeriod,
+    commitlogSyncGroupWindowMs: words.commitlogSyncGroupWindow,
+    commitlogSegmentSizeBytes: words.commitlogSegmentSize * MEBIBYTE,
+    commitlogTotalSpaceBytes: words.commitlogTotalSpace * MEBIBYTE,
+    commitFailurePolicy: words.commitFailurePolicy,
+    diskFailurePolicy: words.diskFailurePolicy,
+    fileCacheSizeBytes: words.fileCacheSize * MEBIBYTE,
+    vectorCacheSizeBytes: words.vectorCacheSize * MEBIBYTE,
+    concurrentCompactors: words.concurrentCompactors,
+    compactionThroughputBytes: words.compactionThroughput * MEBIBYTE,
+    streamThroughputBytes: words.streamThroughputOutbound * MEBIBYTE,
+    maxHintWindowMs: words.maxHintWindow,
+    maxHintsBytesPerHost: words.maxHintsSizePerHost * MEBIBYTE,
+    maxPendingViewUpdates: words.maxPendingViewUpdates,
+    maxViewBacklogBytes: words.maxViewBacklogSize * MEBIBYTE,
+    catchUpRowsPerSecond: words.catchUpRate,
+    cdcEnabled: words.cdc,
+    cdcTotalSpaceBytes: words.cdcTotalSpace * MEBIBYTE,
+    cdcBlockWrites: words.cdcBlockWrites,
+  }
+}
+
+/** max_mutation_size: half a segment, and no more than messages between nodes can carry twice. */
+export function maxMutationBytes({ commitlogSegmentSizeBytes }: StorageSettings): number {
+  return Math.min(commitlogSegmentSizeBytes / 2, (MAX_MESSAGE_SIZE - MEBIBYTE) / 2)
+}
+
+export function storeOptionsOf(settings: StorageSettings): Partial<StoreOptions> {
+  return {
+    commitlogSync: settings.commitlogSync,
+    commitlogSyncPeriodMs: settings.commitlogSyncPeriodMs,
+    commitlogSyncGroupWindowMs: settings.commitlogSyncGroupWindowMs,
+    commitlogSegmentBytes: settings.commitlogSegmentSizeBytes,
+    commitlogTotalBytes: settings.commitlogTotalSpaceBytes,
+    commitFailurePolicy: settings.commitFailurePolicy,
+    diskFailurePolicy: settings.diskFailurePolicy,
+    blockCacheBytes: settings.fileCacheSizeBytes,
+    vectorCacheBytes: settings.vectorCacheSizeBytes,
+    rangeTombstoneCacheBytes: settings.fileCacheSizeBytes,
+    concurrentCompactors: settings.concurrentCompactors,
+    compactionThroughputBytes: settings.compactionThroughputBytes,
+  }
+}
+
+/** For system_views.settings. */
+export function storageSettingRows(settings: StorageSettings): [string, string][] {
+  return [
+    ["commitlog_sync", settings.commitlogSync], ["commitlog_sync_period", `${settings.commitlogSyncPeriodMs}ms`],
+    ["commitlog_sync_group_window", `${settings.commitlogSyncGroupWindowMs}ms`],
+    ["commitlog_segment_size", `${settings.commitlogSegmentSizeBytes / MEBIBYTE}MiB`], ["commitlog_total_space", `${settings.commitlogTotalSpaceBytes / MEBIBYTE}MiB`],
+    ["commit_failure_policy", settings.commitFailurePolicy], ["disk_failure_policy", settings.diskFailurePolicy],
+    ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`], ["concurrent_compactors", `${settings.concurrentCompactors}`],
+    ["compaction_throughput", `${settings.compactionThroughputBytes / MEBIBYTE}MiB/s`], ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
+    ["max_hint_window", `${settings.maxHintWindowMs}ms`], ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
+    ["max_pending_view_updates", `${settings.maxPendingViewUpdates}`],
+    ["max_view_backlog_size", `${settings.maxViewBacklogBytes / MEBIBYTE}MiB`], ["catch_up_rate", `${settings.catchUpRowsPerSecond}`],
+  ]
+}
