@@ -87,20 +87,20 @@ describe("a body that is no Java is refused at once, however long it is", () => 
     ["comments that never end", "/* ".repeat(30_000)],
     ["brackets of all kinds", "{[(<".repeat(20_000)],
   ])("%s", (_, text) => {
-    const begun = performance.now()
+    const begun = process.cpuUsage()
     expect(run(`int a = 1 >> 1; ${text}`)).toMatch(/^Line 1: /)
     // It takes some 100 ms, and took minutes.
-    expect(performance.now() - begun).toBeLessThan(3000)
+    expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(3000)
   })
 })
 
 test("numbers whose digits would take seconds are refused", () => {
-  const begun = performance.now()
+  const begun = process.cpuUsage()
   for (const number of ["java.math.BigInteger.valueOf(7).pow(300000)", 'new java.math.BigDecimal("1e200000").add(java.math.BigDecimal.ONE)']) {
     expect(run(`return ${number}.toString().length();`)).toBe("java.lang.ArithmeticException: BigInteger would overflow supported range")
   }
   expect(run("return java.math.BigInteger.valueOf(10).pow(60000).toString().length();")).toBe(60_001)
-  expect(performance.now() - begun).toBeLessThan(3000)
+  expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(3000)
 })
 
 test("a body has a greatest length", () => {

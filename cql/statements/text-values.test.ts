@@ -17,10 +17,10 @@ test.each([
   ["a decimal in JSON", () => encodeJson(nativeType("decimal"), `${DIGITS}x`, noTime), InvalidRequestError],
   ["a policy", () => speculationOption(`min(${" ".repeat(2000)}`), ConfigurationError],
 ])("%s is refused at once", (_, read, error) => {
-  const begun = performance.now()
+  const begun = process.cpuUsage()
   expect(read).toThrow(error)
   // It takes a few milliseconds.
-  expect(performance.now() - begun).toBeLessThan(1000)
+  expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(1000)
 })
 
 test("what is written with blanks and points is read as ever", () => {
