@@ -132,6 +132,12 @@ test("deletions add nothing, and what expires leaves with its cell", () => {
   expect(entriesOf(indexOn("c"), row([], { marker: { timestampHigh: 0, timestampLow: 3, ttlSeconds: 0, expiresAt: 0 } }))).toEqual(["00000003 row 500 0"])
 })
 
+test("entries that are dated by the log are not kept in windows of time", () => {
+  const windowed = { ...BASE, options: { ...BASE.options, compaction: { class: "TimeWindowCompactionStrategy" } } }
+  const isWindowed = (index: IndexDescriptor): boolean => indexTableDescriptor(windowed, index).options.compaction === windowed.options.compaction
+  expect([indexOn("v"), indexOn("c"), indexOn("m", "values")].map(isWindowed)).toEqual([true, false, false])
+})
+
 test("the hidden table is compacted like its base and never repaired", () => {
   const table = resolveTable(indexTableDescriptor(BASE, indexOn("v")))
   expect(table.kind).toBe("index")

@@ -26,6 +26,7 @@ import type { CqlType } from "./cql-type.ts"
 import { isMultiCell } from "./cql-type.ts"
 import { decodeClustering, encodeClustering } from "./row-format.ts"
 import type { ColumnDescriptor, IndexDescriptor, IndexPart, IndexSchema, TableDescriptor } from "./schema.ts"
+import { DEFAULT_TABLE_OPTIONS } from "./table-options.ts"
 import { compareInt64 } from "./timestamp.ts"
 import { MAX_TOKEN, MIN_TOKEN, tokenOf } from "./token.ts"
 import type { Token, TokenRange } from "./topology.ts"
@@ -102,12 +103,22 @@ export function indexTableDescriptor(base: TableDescriptor, index: IndexDescript
     droppedColumns: [],
     // Replicas' entries differ whenever their rows do, and nobody owes them another's. What a tombstone of an entry that is
     // gone early lets come back is a place to look at in vain.
-    options: { ...base.options, readRepair: "NONE", defaultTimeToLive: 0, gcGraceSeconds: 0 },
+    options: {
+      ...base.options, readRepair: "NONE", defaultTimeToLive: 0, gcGraceSeconds: 0,
+      // Windows of time would keep entries that are dated by the log apart from their tombstones.
+      compaction: (hasSharedTerms(column, index.part) ? DEFAULT_TABLE_OPTIONS : base.options).compaction,
+    },
     view: null,
     indexOf: base.id,
     epoch: base.epoch,
     truncationEpoch: base.truncationEpoch,
   }
+}
+
+/** Whether several cells of a row can make the same term (index-terms.ts). */
+export function hasSharedTerms({ kind, type }: Pick<ColumnDescriptor, "kind" | "type">, part: IndexPart): boolean {
+  if (kind === "partition_key" || kind === "clustering") return true
+  return isMultiCell(type) && type.kind !== "set" && part !== "keys" && part !== "entries"
 }
 
 /** Which partition has the entries of a token. */

@@ -5,7 +5,7 @@
 // dated by their place in this node's commit log, so that whatever is written behind a sweep is newer than what the sweep has deleted.
 import { Buffer } from "../runtime/pure.ts"
 import { isMultiCell } from "./cql-type.ts"
-import { ENTRY_CLASS, type EntryClass, encodeEntry, shardKey, shardOf, shardToken } from "./index-table.ts"
+import { ENTRY_CLASS, type EntryClass, encodeEntry, hasSharedTerms, shardKey, shardOf, shardToken } from "./index-table.ts"
 import { analyze } from "./index-analyzer.ts"
 import { splitPartitionKey } from "./partition-key.ts"
 import { CELL_KIND, type Cell, type Marker, type Row } from "./row.ts"
@@ -79,7 +79,7 @@ export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Arr
     case "regular":
       if (row.isStatic !== (column.kind === "static")) return
       for (const cell of row.cells) {
-        if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone) visit(termOf(index, cell), mayRepeat(index) ? null : cell)
+        if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone) visit(termOf(index, cell), hasSharedTerms(column, index.descriptor.part) ? null : cell)
       }
   }
 }
@@ -100,9 +100,4 @@ function termOf({ column, descriptor }: IndexSchema, cell: Cell): Uint8Array {
 
 function life({ timestampHigh, timestampLow, ttlSeconds, expiresAt, kind }: Cell): Marker {
   return { timestampHigh, timestampLow, ttlSeconds, expiresAt: kind === CELL_KIND.expiring ? expiresAt : 0 }
-}
-
-/** Whether elements of the column can have equal terms. */
-function mayRepeat({ column: { type }, descriptor: { part } }: IndexSchema): boolean {
-  return isMultiCell(type) && type.kind !== "set" && part !== "keys" && part !== "entries"
 }
