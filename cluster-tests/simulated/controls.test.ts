@@ -1,5 +1,5 @@
 // What nodetool's controls do to a running cluster. Their text is in processes/nodetool.test.ts.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { TestConnection, authResponseFrame, optionsFrame, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 import { runControl } from "../../node/controls/controls.ts"
@@ -128,6 +128,14 @@ test("a backup holds old and new connections, but not for ever, and where client
     expect(connections.map((connection) => connection.takeAnswers().length)).toEqual(answers)
   }
   await expect(begin(cluster, "backuprelease?tag=a")).rejects.toThrow("Clients are not held for longer")
+})
+
+test("a backup is refused when it would lack the rows of an SSTable that was set aside", async () => {
+  const { cluster, prepareWith } = await securedNode({ adminToken: "a token" })
+  await prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)")
+  vi.spyOn(cluster.node(1).parts.store, "scrub", "get").mockReturnValue({ filesAside: () => 1 } as never)
+  await cluster.wait(begin(cluster, "backuphold?tag=a"))
+  await expect(begin(cluster, "backupsnapshot?tag=a")).rejects.toThrow("ks.t has SSTables that cannot be read")
 })
 
 test("a restore brings the roles back", async () => {

@@ -30,6 +30,10 @@ export const BACKUP_CONTROLS: Controls = withAllData({
     const tag = parameters.get("tag") ?? ""
     const { schemaDescriptor: schema, roles, nodes } = node.metadata.current()
     const stored = schema.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view === null)
+    const damaged = stored.find(({ id }) => (node.store.scrub?.filesAside(id) ?? 0) > 0)
+    if (damaged !== undefined) {
+      throw new OperationError(`${damaged.keyspace}.${damaged.name} has SSTables that cannot be read: the backup would lack their rows`)
+    }
     if (stored.length > 0) await storageOf(node).snapshot(tag, stored.map(({ id }) => ({ id, createStatement: null })), { isFlushed: true })
     const tables = storageOf(node).listSnapshots().filter(({ name }) => name === tag)
     return { hostId: node.identity.hostId, members: [...nodes.values()].map(({ hostId }) => hostId), schema, roles, tables } satisfies NodeBackup
