@@ -38,7 +38,10 @@ function signature(name: string, found: CqlFunction): Signature {
 const FIXED: readonly Signature[] = [...nativeFunctions()].flatMap(([name, overloads]) =>
   overloads.flatMap((overload) => (typeof overload === "function" ? [] : [signature(name, overload)])),
 )
-const FAMILIES: readonly string[] = [...nativeFunctions()].flatMap(([name, overloads]) => (overloads.some((overload) => typeof overload === "function") ? [name] : []))
+/** Without token, which in statements takes the partition key alone. */
+const FAMILIES: readonly string[] = [...nativeFunctions()].flatMap(([name, overloads]) =>
+  name !== "token" && overloads.some((overload) => typeof overload === "function") ? [name] : [],
+)
 const MAX_KNOWN = 2000
 const known = new Map<string, readonly Signature[]>()
 
