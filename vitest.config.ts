@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config"
 
-// `npm test`: everything that fits in five minutes. Tests that need containers, a browser or other languages' tools, and the main job at its whole size,
+// `npm test`. Tests that need containers, a browser or other languages' tools, and the main job at its whole size,
 // have configurations of their own.
 export default defineConfig({
   test: {
@@ -9,7 +9,8 @@ export default defineConfig({
     exclude: [...(process.env["RELEASE_TESTS"] === undefined ? ["cluster-tests/release/**"] : []), "node_modules/**", "dist/**", "examples/**", "cluster-tests/scenarios/**", "cluster-tests/containers/**", "cluster-tests/page/**", "cluster-tests/clients/{drivers,mappers}.test.ts", "cluster-tests/processes/main-job.test.ts"],
     pool: "forks",
     maxWorkers: 2,
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    // For tests that hang. The longest that do not take 20 s on a slow machine, and several times that on a busy one.
+    testTimeout: 240_000,
+    hookTimeout: 240_000,
   },
 })
