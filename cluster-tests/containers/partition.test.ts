@@ -40,7 +40,8 @@ beforeAll(async () => {
         .withAddedCapabilities("NET_ADMIN")
         .withLogConsumer((stream) => stream.on("data", (piece) => logs.set(name, (logs.get(name) ?? "") + String(piece))))
         .withWaitStrategy(Wait.forSuccessfulCommand("node /opt/belvedere/docker/ready.mjs"))
-        .withStartupTimeout(60_000)
+        // The name service of a new network may not answer for half a minute.
+        .withStartupTimeout(180_000)
         .start(),
     ),
   )

@@ -1,7 +1,8 @@
 // How a cluster comes about: beginning, joining, agreeing. Every simulated cluster does it as a real one does.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
+import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 
 test("nodes that start together are one cluster, each with the number it wished for, and agree on the schema", async () => {
@@ -40,4 +41,18 @@ test("all of it comes back from its seed", async () => {
   }
   expect(await run(7)).toBe(await run(7))
   expect(await run(7)).not.toBe(await run(8))
+})
+
+test("a first seed that could not look up its own name when it started begins all the same", async () => {
+  const { requestByAddress } = SimulatedNetwork.prototype
+  const names = vi.spyOn(SimulatedNetwork.prototype, "requestByAddress").mockImplementation(function (this: SimulatedNetwork, address, ...rest) {
+    return requestByAddress.call(this, address.replace("node", "10.0.0."), ...rest)
+  })
+  onTestFinished(() => names.mockRestore())
+  const cluster = new SimulatedCluster({ seed: 1, nodes: 3, inMemory: true, configure: () => ({ begin: false, seeds: ["node1", "node2", "node3"] }) })
+  let ready = 0
+  for (const node of [1, 2, 3]) void cluster.startNode(node).then(() => ready++)
+  await cluster.sleep(10_000)
+  expect(ready).toBe(3)
+  expect(cluster.state.nodes).toHaveLength(3)
 })

@@ -8,7 +8,8 @@
 //   somebody is silent                             asks again, without end, and says so: a silent one may be a member
 //
 // Who is asked: all seeds; every member that dials this address, because it took whoever was there before for its peer; and every
-// empty node that is listed first by itself. Of several of those the one with the least host id begins.
+// empty node that is listed first by itself. Of several of those the one with the least host id begins. A node that could not look up its
+// own name when it started learns that it is listed first when the first seed answers with its own host id.
 //
 // What it does not see: members that are all down or cut off while the list of seeds names this node alone.
 import type { NodeNetwork } from "../../runtime/network.ts"
@@ -46,12 +47,12 @@ interface Word {
 }
 
 class ClusterSearch {
-  readonly #config: NodeConfig
+  #config: NodeConfig
   readonly #hostId: string
   readonly #network: NodeNetwork
   readonly #ports: NodePorts
   readonly #log: Log
-  readonly #isFirst: boolean
+  #isFirst: boolean
   /** When every member that dials this address had been heard; before, this node does not begin. */
   #patientAtMs = Infinity
   /** By address; null: has not answered yet. */
@@ -74,12 +75,30 @@ class ClusterSearch {
     return new Promise((resolve, reject) => {
       this.#settle = { resolve, reject }
       for (const seed of this.#config.seeds) this.#ask(seed)
-      this.#ports.clock.after(PATIENCE_MS, () => {
-        this.#patientAtMs = this.#ports.clock.monotonicMs()
-        this.#beginIfAlone()
-      })
+      if (this.#isFirst) this.#bePatient()
       this.#ports.clock.after(FIRST_WORD_MS, () => this.#sayWhatIsMissing())
     })
+  }
+
+  #bePatient(): void {
+    this.#ports.clock.after(PATIENCE_MS, () => {
+      this.#patientAtMs = this.#ports.clock.monotonicMs()
+      this.#beginIfAlone()
+    })
+  }
+
+  /** `target` is a name of this node. It is still asked: it may lead to others as well. */
+  #metSelf(target: string): void {
+    const { seeds: [first = "", ...others], broadcastAddress, listenPort } = this.#config
+    if (this.#isFirst || target !== this.#targetOf(first)) return
+    this.#config = { ...this.#config, seeds: [`${broadcastAddress}:${listenPort}`, ...others] }
+    this.#isFirst = isFirstSeed(this.#config)
+    this.#bePatient()
+  }
+
+  #targetOf(text: string): string {
+    const { address, port } = parseEndpoint(text, this.#config.listenPort)
+    return `${address}:${port}`
   }
 
   /** To a node that looks for a cluster as well. */
@@ -102,8 +121,7 @@ class ClusterSearch {
 
   /** Asks there again and again, from now on. Throws what parseEndpoint throws. */
   #ask(text: string): void {
-    const { address, port } = parseEndpoint(text, this.#config.listenPort)
-    const target = `${address}:${port}`
+    const target = this.#targetOf(text)
     if (this.#isDone || this.#asked.has(target) || this.#asked.size >= MAX_ASKED || isOwnAddress(this.#config, target)) return
     this.#asked.set(target, null)
     void this.#askOn(target)
@@ -116,6 +134,7 @@ class ClusterSearch {
       const answer = await askToJoin({ config: this.#config, hostId: this.#hostId, network: this.#network }, target)
       if (this.#isDone) return
       this.#asked.set(target, { answer, askedMs })
+      if (answer.kind === "empty" && answer.hostId === this.#hostId) this.#metSelf(target)
       if (answer.kind === "welcome") this.#finish(answer.membership)
       else if (answer.kind === "refused") this.#refused(answer.reason)
       else this.#beginIfAlone()
