@@ -2,6 +2,7 @@
 // and prints how much each has done. A failure ends the run with the seed and the command that replays it.
 //
 // Seeds of simulated clusters add up over runs: each goes on where the last one ended and writes down what it did (seed-ledger.ts).
+// In a round each workload, or each that `--workloads PATTERN` names, has `--seconds` of CPU time: a seed costs between 0.05 and 5.
 import { spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -28,10 +29,14 @@ interface Campaign {
 /** Lines of a test that are printed when it passes. */
 const REPORTED = "reported: "
 
+const { values } = parseArgs({
+  options: { minutes: { type: "string", default: "30" }, only: { type: "string" }, workloads: { type: "string", default: "" }, seconds: { type: "string", default: "10" } },
+})
+
 const CAMPAIGNS: readonly Campaign[] = [
   {
-    name: "simulated clusters", file: "cluster-tests/simulated", unit: "seeds of each workload", perRound: 10, isInLedger: true,
-    environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
+    name: "simulated clusters", file: "cluster-tests/simulated", unit: "seeds", perRound: 500, isInLedger: true,
+    environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count), SIMULATION_SECONDS: values.seconds }),
   },
   {
     name: "drawn scenarios", file: "simulation/scenario/simulate.test.ts", unit: "seeds", perRound: 80, isInLedger: true,
@@ -99,9 +104,8 @@ const CAMPAIGNS: readonly Campaign[] = [
   },
 ]
 
-const { values } = parseArgs({ options: { minutes: { type: "string", default: "30" }, only: { type: "string" } } })
 const minutes = Number(values.minutes)
-if (!(minutes > 0)) throw new Error("--minutes takes a positive number")
+if (!(minutes > 0 && Number(values.seconds) > 0)) throw new Error("--minutes and --seconds take positive numbers")
 const hasJava = spawnSync("java", ["-version"]).status === 0
 const campaigns = CAMPAIGNS.filter(({ name, isScript = false }) => (values.only === undefined ? !isScript : name.includes(values.only)) && (hasJava || !isScript))
 if (campaigns.length === 0) throw new Error(`--only: no campaign is called so; there are: ${CAMPAIGNS.map(({ name }) => name).join(", ")}`)
@@ -111,8 +115,8 @@ interface Report {
   readonly testResults: readonly { readonly assertionResults: readonly { readonly title: string; readonly status: string }[] }[]
 }
 
-/** Adds what the report says of each workload's seeds. */
-function record(report: Report, commit: string): void {
+/** Adds what the report says of each workload's seeds, and returns how many ran. */
+function record(report: Report, commit: string): number {
   const seeds = new Map<string, { readonly seed: number; readonly hasFailed: boolean }[]>()
   for (const { title, status } of report.testResults.flatMap(({ assertionResults }) => assertionResults)) {
     const [, workload, seed] = /^(.*), seed (\d+)$/.exec(title) ?? []
@@ -126,6 +130,7 @@ function record(report: Report, commit: string): void {
     ledger = withRange(ledger, workload, { from: Math.min(...numbers), to: Math.max(...numbers), commit, failed })
   }
   writeLedger(ledger)
+  return [...seeds.values()].flat().length
 }
 
 const vitest = fileURLToPath(new URL("../node_modules/vitest/vitest.mjs", import.meta.url))
@@ -140,18 +145,18 @@ for (let round = 0; performance.now() < deadlineMs; round++) {
     const environment = campaign.environment(first, campaign.perRound)
     const words = Object.entries(environment).map(([key, value]) => `${key}=${value}`)
     const reportFile = join(reports, "report.json")
-    const only = isInLedger ? ["-t", ", seed ", "--reporter=default", "--reporter=json", `--outputFile.json=${reportFile}`] : []
+    const only = isInLedger ? ["-t", `(${values.workloads}).*, seed `, "--reporter=dot", "--reporter=json", `--outputFile.json=${reportFile}`] : []
     const commit = currentCommit()
     const script = [campaign.file, "--seed", String(first), "--statements", String(campaign.perRound)]
     const run = spawnSync(process.execPath, campaign.isScript === true ? script : [vitest, "run", campaign.file, "--test-timeout", "3600000", ...only], { env: { ...process.env, ...environment }, encoding: "utf8", maxBuffer: 256 * 1024 * 1024 })
-    if (isInLedger) record(JSON.parse(readFileSync(reportFile, "utf8")) as Report, commit)
+    const count = isInLedger ? record(JSON.parse(readFileSync(reportFile, "utf8")) as Report, commit) : campaign.perRound
     if (run.status !== 0) {
       console.error(run.stdout + run.stderr)
       console.error(`failed: ${campaign.name}; again with: ${campaign.isScript === true ? `node ${script.join(" ")}` : `${words.join(" ")} npx vitest run ${campaign.file}`}`)
       process.exit(1)
     }
     for (const [line] of campaign.log === undefined ? [] : run.stdout.matchAll(campaign.log)) console.log(line)
-    done.set(campaign.name, (done.get(campaign.name) ?? 0) + campaign.perRound)
+    done.set(campaign.name, (done.get(campaign.name) ?? 0) + count)
     console.log(`${campaign.name}: ${done.get(campaign.name)} ${campaign.unit}`)
     // Colours may stand before the first.
     for (const line of run.stdout.split("\n")) if (line.includes(REPORTED)) console.log(`  ${line.slice(line.indexOf(REPORTED) + REPORTED.length)}`)

@@ -70,10 +70,7 @@ export class SimulatedCluster {
     this.simulation.scheduler.afterEvent = () => {
       if (++events < nextCheck) return
       let owed = 0
-      for (const { views } of this.#nodes.values()) {
-        views.check()
-        owed += views.pending
-      }
+      for (const { views } of this.#nodes.values()) owed += views.check()
       nextCheck = events + owed / (options.owedPerEvent ?? OWED_PER_EVENT)
     }
   }

@@ -1,5 +1,6 @@
 // How many seeds a randomised test tries, and which: SIMULATION_SEED=N runs that one alone, SIMULATION_SEEDS=N that many
-// from SIMULATION_FIRST_SEED (1) on. What the cluster is like is drawn from the seed as well (environment.ts).
+// from SIMULATION_FIRST_SEED (1) on; with SIMULATION_SECONDS=N only as many of them as begin within that much CPU time.
+// What the cluster is like is drawn from the seed as well (environment.ts).
 import { test } from "vitest"
 import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment, type Knobs } from "../../simulation/environment.ts"
@@ -10,8 +11,11 @@ export function forSeeds(name: string, file: string, usual: number, run: (seed: 
   const count = Number(process.env["SIMULATION_SEEDS"] ?? usual)
   const first = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
   const seeds = only === undefined ? Array.from({ length: count }, (_, index) => index + first) : [Number(only)]
+  let leftSeconds = Number(process.env["SIMULATION_SECONDS"] ?? Infinity)
   for (const seed of seeds) {
-    test(`${name}, seed ${seed}`, async () => {
+    test(`${name}, seed ${seed}`, async ({ skip }) => {
+      if (leftSeconds <= 0) skip()
+      const before = process.cpuUsage()
       const environment = new Environment(seed, fixed)
       // A clock or a random number that is not the simulation's would make a run that no seed brings back.
       const restore = installAmbientStubs()
@@ -22,6 +26,7 @@ export function forSeeds(name: string, file: string, usual: number, run: (seed: 
         throw error
       } finally {
         restore()
+        leftSeconds -= process.cpuUsage(before).user / 1e6
       }
     })
   }

@@ -55,18 +55,25 @@ interface Owned {
 
 export class TokenRing {
   readonly #rings = new Map<string, KeyspaceRing>()
+  /** The same, by all that a ring is made from but the nodes. */
+  readonly #shared = new Map<string, KeyspaceRing>()
 
-  /** `replications`: by keyspace. `ringEpoch`: of the last change of any node's tokens, state or place. `isSwitched`: tomorrow's owners are read. */
-  constructor(nodes: Iterable<NodeDescriptor>, replications: ReadonlyMap<string, Replication>, ringEpoch: Epoch, isSwitched = false) {
-    const owned = sortedTokens(nodes)
-    const shared = new Map<string, KeyspaceRing>()
+  /**
+   * `replications`: by keyspace. `ringEpoch`: of the last change of any node's tokens, state or place. `isSwitched`: tomorrow's owners are read.
+   * `ofSameNodes`: an earlier one, whose rings are taken over where they fit.
+   */
+  constructor(nodes: Iterable<NodeDescriptor>, replications: ReadonlyMap<string, Replication>, ringEpoch: Epoch, isSwitched = false, ofSameNodes: TokenRing | null = null) {
+    const earlier = ofSameNodes === null ? null : ofSameNodes.#shared
+    let owned: Owned[] | null = null
     for (const [keyspace, replication] of replications) {
-      const signature = JSON.stringify([replication, replication.readers].map((options) => options && [options.kind, options.factor, [...options.dataCenters].sort(), options.since]))
-      let ring = shared.get(signature)
+      const options = [replication, replication.readers].map((one) => one && [one.kind, one.factor, [...one.dataCenters].sort(), one.since])
+      const signature = JSON.stringify([ringEpoch, isSwitched, options])
+      let ring = this.#shared.get(signature) ?? earlier?.get(signature)
       if (ring === undefined) {
+        owned ??= sortedTokens(nodes)
         ring = buildRing(owned, replication, Math.max(ringEpoch, replication.since), isSwitched)
-        shared.set(signature, ring)
       }
+      this.#shared.set(signature, ring)
       this.#rings.set(keyspace, ring)
     }
   }

@@ -281,7 +281,7 @@ export function voidsData(before: MetadataState, after: MetadataState): boolean 
 /** `system`: the keyspaces that every release brings along. What did not change is taken over from `previous`. */
 export function buildSnapshot(state: MetadataState, system: readonly KeyspaceSchema[], previous: Snapshot | null): Snapshot {
   const schema = previous !== null && previous.schemaDescriptor === state.schema ? previous.schema : resolveSchema(state.schema, system, evaluatorOf)
-  return new StateSnapshot(state, schema)
+  return new StateSnapshot(state, schema, previous instanceof StateSnapshot ? previous : null)
 }
 
 class StateSnapshot implements Snapshot {
@@ -291,7 +291,7 @@ class StateSnapshot implements Snapshot {
   readonly viewBuilds: ReadonlyMap<TableId, ReadonlyMap<number, "STARTED" | "SUCCESS">>
   readonly #ring: TokenRing
 
-  constructor(state: MetadataState, schema: Schema) {
+  constructor(state: MetadataState, schema: Schema, previous: StateSnapshot | null) {
     this.state = state
     this.schema = schema
     this.nodes = new Map(state.nodes.map((node) => [node.node, node]))
@@ -309,7 +309,8 @@ class StateSnapshot implements Snapshot {
       const [read, other] = state.move?.step === "switch" && readers !== undefined ? [replication, readers] : [readers, replication]
       replications.set(name, parseReplication(other, since, read === undefined ? null : parseReplication(read, since)))
     }
-    this.#ring = new TokenRing(state.nodes, replications, state.ringEpoch, state.move?.step === "switch")
+    const ofSameNodes = previous !== null && previous.state.nodes === state.nodes ? previous.#ring : null
+    this.#ring = new TokenRing(state.nodes, replications, state.ringEpoch, state.move?.step === "switch", ofSameNodes)
   }
 
   get epoch(): Epoch {

@@ -1,8 +1,8 @@
 // The tree of token ranges that replicas are compared by. A range is cut into FANOUT equal leaves; a leaf that differs and holds many rows
 // is cut again, so that the lower levels of the tree exist only where they are needed.
 import { compareTokens } from "../../data/token.ts"
-import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
-import type { Token, TokenRange } from "../../data/topology.ts"
+import { lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
+import type { TokenRange } from "../../data/topology.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 
 export const FANOUT = 256
@@ -29,11 +29,15 @@ export interface Difference {
 /** Equal parts of the range, as many as asked for where it has so many tokens. REQUIRES: it does not go over the seam of the ring. */
 export function splitRange({ start, end }: TokenRange, parts: number): TokenRange[] {
   assert(compareTokens(start, end) < 0, "a range that is split does not go over the seam")
-  const [first, last] = [toBigInt(start.high, start.low), toBigInt(end.high, end.low)]
+  const width = toBigInt(end.high, end.low) - toBigInt(start.high, start.low)
+  // start + width * part / parts, in halves: with bigints this is most of a small table's repair.
+  const step = width / BigInt(parts)
+  const [stepHigh, stepLow, rest] = [Number(step >> 32n), lowOfBigInt(step), Number(width % BigInt(parts))]
   const ranges: TokenRange[] = []
   let from = start
   for (let part = 1; part <= parts; part++) {
-    const to = part === parts ? end : tokenAt(first + ((last - first) * BigInt(part)) / BigInt(parts))
+    const low = start.low + stepLow * part + Math.floor((rest * part) / parts)
+    const to = { high: (start.high + stepHigh * part + Math.floor(low / 2 ** 32)) | 0, low: low >>> 0 }
     if (compareTokens(from, to) >= 0) continue
     ranges.push({ start: from, end: to })
     from = to
@@ -72,8 +76,4 @@ export function joinNeighbours(all: readonly Difference[], mostRows: number): Di
     } else joined.push(next)
   }
   return joined
-}
-
-function tokenAt(value: bigint): Token {
-  return { high: highOfBigInt(value), low: lowOfBigInt(value) }
 }

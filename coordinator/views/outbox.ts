@@ -399,9 +399,9 @@ export class Outbox {
     this.#pumpSoon()
   }
 
-  /** What holds between any two events, for simulations: nobody who must hear of a row is forgotten. */
-  check(): void {
-    if (this.#byName.size === 0) return
+  /** What holds between any two events, for simulations: nobody who must hear of a row is forgotten. Returns how many it looked at. */
+  check(): number {
+    if (this.#byName.size === 0) return 0
     const listed = new Set(this.#ready.slice(this.#firstReady))
     const expected = new Map([...this.#queues].map(([target, queue]) => [target, queue.expected()]))
     for (const obligation of this.#byName.values()) {
@@ -409,6 +409,7 @@ export class Outbox {
       assert(!obligation.isUnresolved || listed.has(obligation), "what is unresolved is listed")
       for (const target of obligation.missing) assert(expected.get(target)?.has(obligation) === true, "who is missing will hear of it")
     }
+    return this.#byName.size
   }
 }
 

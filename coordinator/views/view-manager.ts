@@ -170,8 +170,8 @@ export class ViewManager {
   }
 
   /** For simulations: see Outbox.check. */
-  check(): void {
-    this.#outbox.check()
+  check(): number {
+    return this.#outbox.check()
   }
 
   nodeUp(node: number): void {

@@ -21,6 +21,8 @@ const LEASE_MS = 3000
 /** Longer: clocks may run at different rates. */
 const GRANTED_MS = 3500
 const RENEWAL_MS = 1000
+/** Not at every heartbeat of every peer: each question costs the leader a round with all voters. */
+const RENEWAL_RETRY_MS = 300
 const PATIENCE_MS = 4000
 /** Three heartbeats of each peer, and then some: who hears none of them while it runs is cut off. */
 const SILENCE_MS = 700
@@ -53,6 +55,7 @@ export class MetadataLease {
   #heardMs = -Infinity
   #isLeaderless = false
   #question = 0
+  #lastAskedMs = -Infinity
   /** When each question was asked, of those that may still be answered. */
   readonly #askedMs = new Map<number, number>()
   /** The answer to a question from `#from` on. */
@@ -91,7 +94,7 @@ export class MetadataLease {
   heard(epoch: Epoch): void {
     this.#heardMs = this.#deps.clock.monotonicMs()
     if (epoch > this.#deps.epoch()) this.#isLeaderless = false
-    if (this.#heardMs > this.#endMs - LEASE_MS + RENEWAL_MS) this.#ask()
+    if (this.#heardMs > this.#endMs - LEASE_MS + RENEWAL_MS && this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS) this.#ask()
   }
 
   answered(question: number, epoch: Epoch): void {
@@ -171,6 +174,7 @@ export class MetadataLease {
     if (leader === 0) return
     const nowMs = this.#deps.clock.monotonicMs()
     const question = ++this.#question
+    this.#lastAskedMs = nowMs
     this.#askedMs.set(question, nowMs)
     for (const [old, askedMs] of this.#askedMs) {
       if (nowMs - askedMs <= PATIENCE_MS) break

@@ -56,7 +56,8 @@ export class Scheduler {
   #turnEnd: { readonly owner: Owner | null; readonly fn: () => void }[] = []
   #held: ScheduledEvent[] = []
   #queuedImmediates = 0
-  #drained: (() => void) | null = null
+  /** Takes the run that goes on one step further. */
+  #step: (() => void) | null = null
   #eventCount = 0
   #nowMicros = 0
   #sequence = 0
@@ -115,7 +116,7 @@ export class Scheduler {
     this.#failures = []
     const ignore = watchRejections((reason) => this.#fail(reason))
     try {
-      await this.#run(until, limits)
+      await this.#drive(this.#steps(until, limits))
     } finally {
       ignore()
       this.#isRunning = false
@@ -136,34 +137,47 @@ export class Scheduler {
 
   readonly #onImmediate = (): void => {
     this.#queuedImmediates--
-    this.#drained?.()
-    this.#drained = null
+    this.#step?.()
   }
 
-  /** Runs all promise jobs, then throws what has failed since. */
-  async #drain(): Promise<void> {
-    if (this.#queuedImmediates === 0) {
-      for (; this.#queuedImmediates < IMMEDIATES_AT_ONCE; this.#queuedImmediates++) realImmediate(this.#onImmediate)
-    }
-    await new Promise<void>((resolve) => {
-      this.#drained = resolve
+  #queueImmediates(): void {
+    if (this.#queuedImmediates > 0) return
+    for (; this.#queuedImmediates < IMMEDIATES_AT_ONCE; this.#queuedImmediates++) realImmediate(this.#onImmediate)
+  }
+
+  /** One step in each immediate. A generator, because an async function would cost five promises an event. */
+  #drive(steps: Generator<void, void>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#step = () => {
+        try {
+          if (this.afterEvent !== null) this.#call(this.afterEvent)
+          if (this.#failures.length > 0) throw this.#failures[0]
+          if (steps.next().done !== true) return this.#queueImmediates()
+          resolve()
+        } catch (error) {
+          reject(error)
+        }
+        this.#step = null
+      }
+      this.#queueImmediates()
     })
-    if (this.afterEvent !== null) this.#call(this.afterEvent)
-    if (this.#failures.length > 0) throw this.#failures[0]
   }
 
-  async #run(until: number | (() => boolean), limits: RunLimits): Promise<void> {
+  /** Yields wherever promise jobs are to run. */
+  *#steps(until: number | (() => boolean), limits: RunLimits): Generator<void, void> {
     const endMicros = typeof until === "number" ? Math.round(until * 1000) : this.#nowMicros + (limits.maxMs ?? 86_400_000) * 1000
     let left = limits.maxEvents ?? 5_000_000
-    await this.#drain()
-    left -= await this.#endTurn(left)
     for (;;) {
+      while (left > 0 && this.#turnEnd.length > 0) {
+        left -= this.#endTurn()
+        yield
+      }
+      if (left <= 0) throw this.#stuck("too many events")
       if (typeof until === "function" && until()) return
       const next = this.#peek()
       if (next === null || next.atMicros > endMicros) break
       this.#nowMicros = Math.max(this.#nowMicros, next.atMicros)
-      left -= await this.#turn(left)
-      if (left <= 0) throw this.#stuck("too many events")
+      for (; left > 0 && this.#runDue(); left--) yield
     }
     if (typeof until === "function") throw this.#stuck(this.#peek() === null ? "nothing is left to do" : "the time is up")
     this.#nowMicros = Math.max(this.#nowMicros, endMicros)
@@ -173,33 +187,25 @@ export class Scheduler {
     return new SimulationStuck(`${why} after ${this.#nowMicros / 1000} ms of simulated time, ${this.#heap.length} events ahead`)
   }
 
-  async #turn(maxEvents: number): Promise<number> {
-    let count = 0
-    for (let event = this.#peek(); event !== null && event.atMicros <= this.#nowMicros && count < maxEvents; event = this.#peek()) {
-      this.#pop()
-      const { fn } = event
-      event.fn = null
-      count++
-      this.#eventCount++
-      this.#trace?.record(event.atMicros, `event ${event.sequence}`)
-      if (fn !== null) this.#call(fn)
-      await this.#drain()
-    }
-    return count + (await this.#endTurn(maxEvents - count))
+  /** Runs one event; false: none is due. */
+  #runDue(): boolean {
+    const event = this.#peek()
+    if (event === null || event.atMicros > this.#nowMicros) return false
+    this.#pop()
+    const { fn } = event
+    event.fn = null
+    this.#eventCount++
+    this.#trace?.event(event.atMicros, event.sequence)
+    if (fn !== null) this.#call(fn)
+    return true
   }
 
-  async #endTurn(maxEvents: number): Promise<number> {
-    let count = 0
-    while (this.#turnEnd.length > 0 && count < maxEvents) {
-      const callbacks = this.#turnEnd
-      this.#turnEnd = []
-      for (const { owner, fn } of callbacks) {
-        count++
-        if (owner === null || owner.isAlive) this.#call(fn)
-      }
-      await this.#drain()
-    }
-    return count
+  /** Returns how many callbacks there were. */
+  #endTurn(): number {
+    const callbacks = this.#turnEnd
+    this.#turnEnd = []
+    for (const { owner, fn } of callbacks) if (owner === null || owner.isAlive) this.#call(fn)
+    return callbacks.length
   }
 
   /** The next event that is neither cancelled nor of a dead or paused owner. */

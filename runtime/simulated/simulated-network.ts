@@ -37,6 +37,8 @@ export const CALM: LinkConditions = { delayMinMs: 0.1, delayMaxMs: 0.5, dropRate
 
 /** One direction between two machines. */
 interface Pair {
+  readonly from: NodeId
+  readonly to: NodeId
   conditions: LinkConditions | null
   isCut: boolean
   /** Bytes under way on the present link; a new one for each link. */
@@ -66,7 +68,7 @@ export class SimulatedHub {
   readonly maxQueueBytes: number
   conditions: LinkConditions
   #stallOptions: StallOptions | null = null
-  readonly #pairs = new Map<string, Pair>()
+  readonly #pairs = new Map<number, Pair>()
   /** By machine. */
   readonly #nodes = new Map<NodeId, SimulatedNetwork>()
   readonly #addresses = new Map<string, SimulatedNetwork>()
@@ -113,12 +115,12 @@ export class SimulatedHub {
   /** From now on each direction of each link stalls by itself; null: none does. */
   setStalls(options: StallOptions | null): void {
     this.#stallOptions = options
-    for (const [key, pair] of this.#pairs) pair.stalls = this.#stallsOf(key)
+    for (const pair of this.#pairs.values()) pair.stalls = this.#stallsOf(pair.from, pair.to)
   }
 
-  #stallsOf(key: string): Stalls | null {
+  #stallsOf(from: NodeId, to: NodeId): Stalls | null {
     const options = this.#stallOptions
-    return options === null ? null : new Stalls(this.random.child(`stalls ${key}`), options, this.scheduler.nowMicros / 1000)
+    return options === null ? null : new Stalls(this.random.child(`stalls ${from}>${to}`), options, this.scheduler.nowMicros / 1000)
   }
 
   /** Cuts all links between different groups and mends those within one. Nodes that are not named stay as they are. */
@@ -144,20 +146,20 @@ export class SimulatedHub {
 
   /** Mends everything that `partition`, `cut` and `cutOneWay` did. */
   heal(): void {
-    for (const [key, pair] of this.#pairs) {
+    for (const pair of this.#pairs.values()) {
       if (!pair.isCut) continue
       pair.isCut = false
-      const [from, to] = key.split(">").map(Number) as [NodeId, NodeId]
+      const { from, to } = pair
       this.refresh(from, to)
       this.refresh(to, from)
     }
   }
 
   pair(from: NodeId, to: NodeId): Pair {
-    const key = `${from}>${to}`
+    const key = from * 2 ** 16 + to
     let pair = this.#pairs.get(key)
     if (pair === undefined) {
-      pair = { conditions: null, isCut: false, queue: { bytes: 0 }, linkedTo: null, linkedFrom: null, linkedAs: 0, generation: 0, stalls: this.#stallsOf(key) }
+      pair = { from, to, conditions: null, isCut: false, queue: { bytes: 0 }, linkedTo: null, linkedFrom: null, linkedAs: 0, generation: 0, stalls: this.#stallsOf(from, to) }
       this.#pairs.set(key, pair)
     }
     return pair
@@ -229,13 +231,14 @@ export class SimulatedHub {
 
   /** Calls `done` once for each time the network delivers, once or twice, or once with false when it loses the message. */
   transport(from: NodeId, to: NodeId, done: (isDelivered: boolean) => void): void {
+    const pair = this.pair(from, to)
     const { dropRate, duplicateRate, delayMinMs, delayMaxMs } = this.conditionsOf(from, to)
-    const isDropped = this.random.float() < dropRate || this.pair(from, to).isCut
-    const stalledMs = this.pair(from, to).stalls?.remainingMs(this.scheduler.nowMicros / 1000) ?? 0
+    const isDropped = this.random.float() < dropRate || pair.isCut
+    const stalledMs = pair.stalls?.remainingMs(this.scheduler.nowMicros / 1000) ?? 0
     const copies = !isDropped && this.random.float() < duplicateRate ? 2 : 1
     for (let copy = 0; copy < copies; copy++) {
       const delayMs = stalledMs + delayMinMs + this.random.float() * (delayMaxMs - delayMinMs)
-      this.scheduler.schedule(Math.max(Math.round(delayMs * 1000), 1), () => done(!isDropped && !this.pair(from, to).isCut))
+      this.scheduler.schedule(Math.max(Math.round(delayMs * 1000), 1), () => done(!isDropped && !pair.isCut))
     }
   }
 
@@ -373,7 +376,7 @@ export class SimulatedNetwork implements NodeNetwork {
   deliver(from: NodeId, lane: Lane, bytes: Uint8Array): void {
     if (!this.isRunning) return
     if (this.isPaused) return void this.#clock.after(0, () => this.deliver(from, lane, bytes))
-    this.#hub.trace?.record(this.#hub.scheduler.nowMicros, `message ${from}>${this.#self} lane ${lane}`, bytes)
+    this.#hub.trace?.message(this.#hub.scheduler.nowMicros, from, this.#self, lane, bytes)
     const own = Buffer.from(bytes)
     this.#handlers?.message(from, lane, own)
     own.fill(0xdd)

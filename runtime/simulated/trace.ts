@@ -2,6 +2,9 @@
 // The same events can be kept as text, to see where two runs part.
 import { crc32 } from "../pure.ts"
 
+/** Up to here bytes are mixed in one by one, which is faster than a call of native code. */
+const FEW_BYTES = 64
+
 export class Trace {
   #first = 0x9e3779b9
   #second = 0x243f6a88
@@ -22,20 +25,42 @@ export class Trace {
   }
 
   record(timeMicros: number, what: string, bytes?: Uint8Array): void {
-    this.#count++
-    this.#mix(timeMicros % 2 ** 32)
-    this.#mix(Math.floor(timeMicros / 2 ** 32))
+    this.#begin(timeMicros)
     for (let at = 0; at < what.length; at++) this.#mix(what.charCodeAt(at))
-    if (bytes !== undefined) {
-      this.#mix(bytes.length)
-      this.#mix(crc32(bytes))
-    }
-    this.#lines?.push(`${timeMicros} ${what}${bytes === undefined ? "" : ` ${bytes.length}:${crc32(bytes).toString(16)}`}`)
+    if (bytes !== undefined) this.#mixBytes(bytes)
+    this.#lines?.push(`${timeMicros} ${what}${bytes === undefined ? "" : ` ${summaryOf(bytes)}`}`)
+  }
+
+  /** The two most frequent records make no text unless it is kept. */
+  event(timeMicros: number, sequence: number): void {
+    this.#begin(timeMicros)
+    this.#mix(sequence)
+    this.#lines?.push(`${timeMicros} event ${sequence}`)
+  }
+  message(timeMicros: number, from: number, to: number, lane: number, bytes: Uint8Array): void {
+    this.#begin(timeMicros)
+    this.#mix((from << 16) ^ (to << 4) ^ lane)
+    this.#mixBytes(bytes)
+    this.#lines?.push(`${timeMicros} message ${from}>${to} lane ${lane} ${summaryOf(bytes)}`)
   }
 
   /** 16 hexadecimal digits. */
   hash(): string {
     return (this.#first >>> 0).toString(16).padStart(8, "0") + (this.#second >>> 0).toString(16).padStart(8, "0")
+  }
+
+  #begin(timeMicros: number): void {
+    this.#count++
+    this.#mix(timeMicros | 0)
+    this.#mix((timeMicros / 2 ** 32) | 0)
+  }
+
+  #mixBytes(bytes: Uint8Array): void {
+    this.#mix(bytes.length)
+    if (bytes.length > FEW_BYTES) return this.#mix(crc32(bytes))
+    let sum = 0
+    for (let at = 0; at < bytes.length; at++) sum = Math.imul(sum ^ (bytes[at] as number), 0x01000193)
+    this.#mix(sum)
   }
 
   #mix(value: number): void {
@@ -44,4 +69,8 @@ export class Trace {
     this.#second = Math.imul(this.#second + value, 0xc2b2ae35) ^ this.#first
     this.#second ^= this.#second >>> 13
   }
+}
+
+function summaryOf(bytes: Uint8Array): string {
+  return `${bytes.length}:${crc32(bytes).toString(16)}`
 }
