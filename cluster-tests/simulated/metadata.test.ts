@@ -28,6 +28,14 @@ describe("three nodes", () => {
     expect([...cluster.node(gone).metadata.current().schema.keyspaces.get("ks")!.tables.keys()]).toHaveLength(3)
   })
 
+  test.each([100, 400])("change the schema over links that take %i ms, also without their leader", async (delayMs) => {
+    const cluster = await startThree(delayMs)
+    cluster.simulation.hub.conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
+    for (const node of [1, 2]) expect((await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.by${node} (id int PRIMARY KEY)`))).warnings).toEqual([])
+    cluster.kill(1)
+    await cluster.wait(cluster.client(3).query("DROP TABLE ks.t"))
+  })
+
   test("take one for a full voter that has missed more changes than the others keep, while its own log was long", async () => {
     const cluster = await startThree(20)
     const comment = (text: string): Promise<unknown> => cluster.wait(cluster.client(1).query(`ALTER TABLE ks.t WITH comment = '${text}'`))

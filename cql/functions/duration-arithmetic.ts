@@ -33,13 +33,17 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   if (months === 0) return step === 0n ? ms : ms - ((ms - from) % step)
   const at = civilDate(splitDays(ms).days)
   const start = civilDate(splitDays(from).days)
-  let count = Math.trunc(((at.year - start.year) * 12 + at.month - start.month) / months)
-  let floor = addMonths(from, count * months) + BigInt(count) * step
-  while (step > 0n && floor > ms) {
-    count--
-    floor = addMonths(from, count * months) + BigInt(count) * step
+  const after = (count: number): bigint => addMonths(from, count * months) + BigInt(count) * step
+  let most = Math.trunc(((at.year - start.year) * 12 + at.month - start.month) / months)
+  // Whole months go by the calendar alone, as in Cassandra.
+  let least = step === 0n ? most : 0
+  // By halves: billions of months may lie between the two.
+  while (least < most) {
+    const middle = Math.ceil((least + most) / 2)
+    if (after(middle) > ms) most = middle - 1
+    else least = middle
   }
-  return floor > from ? floor : from
+  return after(least)
 }
 
 /** A time of day, in nanoseconds. Throws InvalidRequestError. */

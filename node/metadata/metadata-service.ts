@@ -12,7 +12,7 @@ import { type MetadataState, buildSnapshot, voidsData } from "../../coordinator/
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { Epoch, KeyspaceSchema } from "../../data/schema.ts"
 import { ofSharedState } from "../../runtime/bugs.ts"
-import type { Clock } from "../../runtime/clock.ts"
+import type { Clock, Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
 import type { Maybe } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -30,7 +30,8 @@ import type { RaftMessage, RaftPulse } from "../raft/raft-messages.ts"
 const REFUSED_PAUSE_MS = 1000
 /** An epoch that others have comes by the log, unless the way from the leader is cut. */
 const FETCH_AFTER_MS = 200
-const ANSWER_MS = 300
+const ASK_AGAIN_MS = 300
+const ANSWER_MS = 5000
 const SETTLE_AGAIN_MS = 20
 /** How long a change waits for members that are about to vote. */
 const VOTERS_MS = 1000
@@ -147,7 +148,7 @@ export class MetadataService implements ClusterMetadata {
   async waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { clock } = this.#options
     while (await this.#epochs.waitForAll(epoch, deadlineMs)) {
-      if (await this.#isSettled(epoch)) return true
+      if (await this.#isSettled(epoch, deadlineMs)) return true
       if (clock.monotonicMs() >= deadlineMs) return false
       await clock.sleep(SETTLE_AGAIN_MS)
     }
@@ -202,29 +203,35 @@ export class MetadataService implements ClusterMetadata {
     const { raft } = this.#replica
     if (raft.leader === 0) return false
     if (raft.leader === this.#options.router.self) return this.#takesChanges(isForUsers)
-    return this.#askLeader("leading?", isForUsers)
+    return this.#askLeader("leading?", isForUsers, this.#options.clock.monotonicMs() + ANSWER_MS)
   }
 
-  /** False also when no answer comes. */
-  #askLeader(question: string, about: boolean | number): Promise<boolean> {
+  /** Again and again, and the answer to any of them counts. False also when none comes in time, or the leader changes. */
+  #askLeader(question: string, about: boolean | number, deadlineMs: number): Promise<boolean> {
+    const { clock } = this.#options
+    const { leader } = this
     const id = this.#nextRequest++
     return new Promise((resolve) => {
-      const timer = this.#options.clock.after(ANSWER_MS, () => answered(false))
+      let timer: Timer
       const answered = (isLed: boolean): void => {
         this.#questions.delete(id)
-        this.#options.clock.cancel(timer)
+        clock.cancel(timer)
         resolve(isLed)
       }
+      const ask = (): void => {
+        timer = clock.after(ASK_AGAIN_MS, () => (this.leader === leader && clock.monotonicMs() < deadlineMs ? ask() : answered(false)))
+        this.#say(leader, id, [question, about])
+      }
       this.#questions.set(id, answered)
-      this.#say(this.leader, id, [question, about])
+      ask()
     })
   }
 
   /** Whether every node has applied the epoch, or answers no client by what it has. */
-  async #isSettled(epoch: Epoch): Promise<boolean> {
+  async #isSettled(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { leader } = this
     if (leader === 0) return false
-    return leader === this.#options.router.self ? this.#isSettledHere(epoch) : this.#askLeader("settled?", epoch)
+    return leader === this.#options.router.self ? this.#isSettledHere(epoch) : this.#askLeader("settled?", epoch, deadlineMs)
   }
   /** As leader. */
   #isSettledHere(epoch: Epoch): boolean {

@@ -18,6 +18,7 @@ const MINORITY_MS = 1000
 const LEADER_MS = 10_000
 const PATIENCE_MS = 10_000
 const ASK_AGAIN_MS = 20
+const LOOK_EVERY_MS = 50
 const HAND_OVER_AGAIN_MS = 500
 
 export interface ProposalsOptions {
@@ -77,27 +78,30 @@ export class Proposals {
   }
 
   async #untilLed(change: Change): Promise<void> {
-    const { clock, silentVoters } = this.#options
+    const { clock, isLed, silentVoters } = this.#options
     const sinceMs = clock.monotonicMs()
-    while (!(await this.#isLed(change, sinceMs + MINORITY_MS))) {
+    let question = isLed(change)
+    for (;;) {
+      const answer = await this.#soon(question)
+      if (answer === true) return
       const waitedMs = clock.monotonicMs() - sinceMs
       const { silent, all } = silentVoters(MINORITY_MS)
       if (waitedMs >= MINORITY_MS && (all - silent.length) * 2 <= all) {
         throw new MetadataUnavailableError(`Schema and topology changes need a majority of the ${all} nodes that order them. Not heard of: ${silent.join(", ")}. Nothing has changed`)
       }
       if (waitedMs >= LEADER_MS) throw new MetadataUnavailableError("The nodes that order schema and topology changes have agreed on no leader in time. Nothing has changed")
+      if (answer === null) continue
       await clock.sleep(ASK_AGAIN_MS)
+      question = isLed(change)
     }
   }
 
-  /** Once, at `silenceAtMs`, no answer is one: by then it may be known that there is no majority. */
-  #isLed(change: Change, silenceAtMs: number): Promise<boolean> {
-    const { clock, isLed } = this.#options
-    const leftMs = silenceAtMs - clock.monotonicMs()
-    if (leftMs <= 0) return isLed(change)
+  /** Null: not yet. Meanwhile it may become known that there is no majority. */
+  #soon(question: Promise<boolean>): Promise<boolean | null> {
+    const { clock } = this.#options
     return new Promise((resolve) => {
-      const timer = clock.after(leftMs, () => resolve(false))
-      void isLed(change).then((answer) => {
+      const timer = clock.after(LOOK_EVERY_MS, () => resolve(null))
+      void question.then((answer) => {
         clock.cancel(timer)
         resolve(answer)
       })

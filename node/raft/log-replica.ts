@@ -12,7 +12,8 @@ import type { LogRecord } from "./saved-log.ts"
 
 const TICK_MS = 100
 const REFUSED_PAUSE_MS = 1000
-const CONFIRM_TICKS = 5
+/** Long, for slow links: a leader that hears no majority gives up before. */
+const CONFIRM_TICKS = 30
 
 export interface LogReplicaOptions<Data> {
   readonly self: number
