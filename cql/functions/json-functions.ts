@@ -8,6 +8,9 @@ import { asBuffer, native } from "./function.ts"
 import { isNullOrEmpty } from "./user-functions.ts"
 import { jsonText } from "./value-text.ts"
 
+/** Each call around a call doubles the backslashes. */
+const MAX_ARGUMENT_BYTES = 16 << 20
+
 /** to_json(): any value as JSON text; null is the text null. */
 function toJson(name: string): Overload {
   return (args): ScalarFunction | null => {
@@ -17,7 +20,10 @@ function toJson(name: string): Overload {
     if (type === null) throw new InvalidRequestError(`Cannot infer type of argument ${argument.text} in call to function system.${name}(any): use type casts to disambiguate`)
     return {
       kind: "scalar", name, argumentTypes: [type], returnType: native("text"), deterministic: true,
-      execute: ([value = null]) => Buffer.from(jsonText(type, value === null || isNullOrEmpty(type, value) ? null : asBuffer(value))),
+      execute: ([value = null]) => {
+        if (value !== null && value.length > MAX_ARGUMENT_BYTES) throw new InvalidRequestError(`The argument of ${name}() has more than ${MAX_ARGUMENT_BYTES} bytes`)
+        return Buffer.from(jsonText(type, value === null || isNullOrEmpty(type, value) ? null : asBuffer(value)))
+      },
     }
   }
 }

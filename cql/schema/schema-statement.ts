@@ -12,6 +12,7 @@ import { createAggregate, dropAggregate } from "./aggregates.ts"
 import { createTable } from "./create-table.ts"
 import { createFunction, dropFunction } from "./functions.ts"
 import { createIndex, dropIndex } from "./indexes.ts"
+import { checkGrowth } from "./growth.ts"
 import { alterKeyspace, createKeyspace, dropKeyspace } from "./keyspace.ts"
 import { alterType, createType, dropType } from "./user-types.ts"
 import { createTrigger, dropTrigger } from "./triggers.ts"
@@ -20,7 +21,14 @@ import { createView } from "./view.ts"
 /** `keyspace`: the session's; `functions`: what runs the bodies of functions. Throws RequestErrors. */
 export function compileSchemaStatement(statement: SchemaStatement, keyspace: string | null, functions: FunctionContext): SchemaPlan {
   const transform = transformOf(statement, keyspace, functions)
-  return { kind: "schema", needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }), transform: (schema, descriptor, ...rest) => withoutNothing(transform(schema, descriptor, ...rest), descriptor) }
+  return {
+    kind: "schema", needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),
+    transform: (schema, descriptor, ...rest) => {
+      const outcome = transform(schema, descriptor, ...rest)
+      checkGrowth(descriptor, outcome.next)
+      return withoutNothing(outcome, descriptor)
+    },
+  }
 }
 
 /** What alters nothing is no event. */

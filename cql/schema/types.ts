@@ -102,6 +102,7 @@ export function userType(keyspace: string, type: TypeDescriptor, frozen: boolean
 
 /** The same type with everything in it frozen. */
 export function freeze(type: CqlType): CqlType {
+  if (type.kind === "udt" && type.frozen) return type
   switch (type.kind) {
     case "native":
     case "tuple":
@@ -141,19 +142,24 @@ export function referencesUserType(type: CqlType, keyspace: string, name: string
 }
 
 function innerTypes(type: CqlType): CqlType[] {
+  return [type, ...directParts(type).flatMap(innerTypes)]
+}
+
+/** The types that it is made of, without what those are made of. */
+export function directParts(type: CqlType): readonly CqlType[] {
   switch (type.kind) {
     case "native":
-      return [type]
+      return []
     case "list":
     case "set":
     case "vector":
-      return [type, ...innerTypes(type.element)]
+      return [type.element]
     case "map":
-      return [type, ...innerTypes(type.key), ...innerTypes(type.value)]
+      return [type.key, type.value]
     case "tuple":
-      return [type, ...type.elements.flatMap(innerTypes)]
+      return type.elements
     case "udt":
-      return [type, ...type.fields.flatMap((field) => innerTypes(field.type))]
+      return type.fields.map((field) => field.type)
   }
 }
 

@@ -33,7 +33,7 @@ export function boundKeys(restrictions: readonly KeyRestriction[], token: TokenR
 }
 
 /** Several INs are read as every combination of their values, all worked out at once: a few short lists would take all memory. */
-function checkProduct(before: number, options: number, what: string): void {
+export function checkProduct(before: number, options: number, what: string): void {
   if (before < 2 || options < 2 || before * options <= MAX_COMBINATIONS) return
   throw new InvalidRequestError(
     `Guardrail in_select_cartesian_product violated: Aborting query because the cartesian product of the IN restrictions on ${what} produces ${before * options} values, this exceeds fail threshold of ${MAX_COMBINATIONS}.`,

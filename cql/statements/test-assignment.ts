@@ -8,7 +8,7 @@ import { userFunctionsOf } from "../functions/user-functions.ts"
 import type { FunctionNode, MapNode, Term, TypeNode } from "../language/ast-terms.ts"
 import { type Assignable, preferredType, testConstant } from "./literals.ts"
 import { resolveType } from "../schema/types.ts"
-import { nativeType } from "../../data/types/type-name.ts"
+import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
 import { testType } from "./value-compatibility.ts"
@@ -84,8 +84,28 @@ export function inferType(term: Term, context: TermContext): CqlType | null {
   }
 }
 
+/** What each call of a statement has come to, by the name of the receiver's type. Every overload asks about its arguments: nested calls would take exponential time. */
+const resolvedCalls = new WeakMap<FunctionNode<Term>, { readonly variables: TermContext["variables"]; readonly outcomes: Map<string, CqlType | InvalidRequestError | null> }>()
+
 function functionReturnType(term: FunctionNode<Term>, receiver: CqlType | null, context: TermContext): CqlType | null {
-  return resolveFunction(term.name, functionArguments(term, context), functionSite(context, receiver))?.returnType ?? null
+  let known = resolvedCalls.get(term)
+  if (known?.variables !== context.variables) {
+    known = { variables: context.variables, outcomes: new Map() }
+    resolvedCalls.set(term, known)
+  }
+  const name = receiver === null ? "" : typeName(receiver)
+  let outcome = known.outcomes.get(name)
+  if (outcome === undefined) {
+    try {
+      outcome = resolveFunction(term.name, functionArguments(term, context), functionSite(context, receiver))?.returnType ?? null
+    } catch (error) {
+      if (!(error instanceof InvalidRequestError)) throw error
+      outcome = error
+    }
+    known.outcomes.set(name, outcome)
+  }
+  if (outcome instanceof InvalidRequestError) throw outcome
+  return outcome
 }
 
 export function functionArguments(term: FunctionNode<Term>, context: TermContext): FunctionArgument[] {

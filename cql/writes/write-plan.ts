@@ -18,14 +18,18 @@ import { emptyClustering, neverEmptyClustering } from "../schema/compact.ts"
 import { orderValues } from "../statements/bind-variables.ts"
 import { checkClusteringSize } from "../statements/equal-values.ts"
 import type { BindVariables } from "../statements/bind-variables.ts"
+import { InvalidRequestError } from "../errors.ts"
 import type { Conditions } from "./cas-conditions.ts"
 import { ExistingRow, ExistingRows, rowsCommand } from "./existing-rows.ts"
 import { RowDraft, deletionBefore } from "./row-draft.ts"
-import { boundKeys, boundSlices } from "../select/select-targets.ts"
+import { boundKeys, boundSlices, checkProduct } from "../select/select-targets.ts"
 import type { SimpleWrite } from "./simple-write.ts"
 import type { WriteAttributes, WriteTime } from "./write-attributes.ts"
 import type { Operation } from "./write-operation.ts"
 import { type WriteTarget, namesRows, restrictedColumns } from "./write-where.ts"
+
+const MAX_COPIED_BYTES = 256 << 20
+const CELL_OVERHEAD_BYTES = 16
 
 export interface WriteDefinition {
   readonly table: TableSchema
@@ -90,7 +94,7 @@ export class ModificationPlan implements WritePlan {
   priorOrdered(values: BoundValues, nowSeconds: number): PriorRows {
     const prior = new StatementPriorRows()
     if (!this.readsFirst) return prior
-    for (const key of boundKeys(this.definition.target.keys, null, values)) {
+    for (const key of this.#keys(values)) {
       const rows = new ExistingRows(this.table, nowSeconds)
       prior.add(key, { command: rowsCommand(this.table, key, this.namesRows ? this.clusterings(values) : [], nowSeconds), sink: rows }, rows)
     }
@@ -116,11 +120,11 @@ export class ModificationPlan implements WritePlan {
 
   /** As `encodeOrdered`, with existing rows from elsewhere. */
   encodeFrom(values: BoundValues, context: EncodeContext, existing: ExistingSource): number {
-    const { table, target, attributes, deletes } = this.definition
+    const { table, attributes, deletes } = this.definition
     const time = attributes.resolve(values, context)
-    const keys = boundKeys(target.keys, null, values)
-    const shared = deletes ? this.#deletion(values, time) : this.readsFirst ? null : this.#rows(values, time, null)
-    const contents = keys.map((key) => (this.readsFirst ? this.#rows(values, time, existing(key)) : shared))
+    const keys = this.#keys(values)
+    const shared = deletes ? this.#deletion(values, time) : this.readsFirst ? null : this.#rows(values, time, null, keys.length)
+    const contents = keys.map((key) => (this.readsFirst ? this.#rows(values, time, existing(key), keys.length) : shared))
     let count = 0
     keys.forEach((key, index) => {
       const content = contents[index] ?? null
@@ -135,8 +139,15 @@ export class ModificationPlan implements WritePlan {
     return count
   }
 
-  /** The rows that the operations change; null when they change nothing. */
-  #rows(values: BoundValues, time: WriteTime, existing: ExistingRows | null): ((context: EncodeContext) => void) | null {
+  #keys(values: BoundValues): Buffer[] {
+    const { table, target } = this.definition
+    const keys = boundKeys(target.keys, null, values)
+    if (keys.length > 1) checkProduct(keys.length, boundSlices(table, target.clustering, values, false)?.length ?? 1, "primary key")
+    return keys
+  }
+
+  /** The rows that the operations change in one of `partitions`; null when they change nothing. */
+  #rows(values: BoundValues, time: WriteTime, existing: ExistingRows | null, partitions: number): ((context: EncodeContext) => void) | null {
     const { table, operations } = this.definition
     const statics = this.#staticDraft(values, time, existing?.statics ?? null)
     const staticRow = statics.isEmpty ? null : statics.build(true, null)
@@ -146,6 +157,8 @@ export class ModificationPlan implements WritePlan {
     else for (const clustering of this.clusterings(values)) rows.push(...this.#regularRows(regulars, [clustering], values, time, existing.at(clustering)))
     if (table.clustering.length > 0 && rows.length === 0) this.clusterings(values)
     if (staticRow === null && rows.length === 0) return null
+    checkCopies(staticRow, partitions)
+    checkCopies(rows[0] ?? null, partitions * rows.length)
     return ({ writer }) => {
       if (staticRow !== null) writer.row(staticRow)
       for (const row of rows) writer.row(row)
@@ -226,6 +239,13 @@ export class ModificationPlan implements WritePlan {
 function after(existing: ExistingRow | null, draft: RowDraft): ExistingRow | null {
   const row = mergeRows([...(existing === null ? [] : [existing.row]), { ...draft.build(false, null), isStatic: existing?.row.isStatic ?? false }], null)
   return row === null ? null : new ExistingRow(row, draft.time.nowSeconds)
+}
+
+/** IN writes the same cells many times, and all of them are encoded before any size is known. */
+function checkCopies(row: Row | null, copies: number): void {
+  if (row === null || copies < 2) return
+  const bytes = copies * row.cells.reduce((sum, { path, value }) => sum + CELL_OVERHEAD_BYTES + (path?.length ?? 0) + (value?.length ?? 0), 0)
+  if (bytes > MAX_COPIED_BYTES) throw new InvalidRequestError(`The statement writes about ${bytes} bytes to ${copies} rows; at most ${MAX_COPIED_BYTES} are allowed`)
 }
 
 function rowsAt(clusterings: readonly Uint8Array[], row: Row): Row[] {
