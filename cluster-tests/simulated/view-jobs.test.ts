@@ -1,5 +1,6 @@
 // Jobs on views through CQL and the admin port (docs/view-jobs.md): what they find, what they leave alone, and how they are steered.
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
+import { AgreedRows, NotAgreedError } from "../../coordinator/views/agreed-row.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { securedNode } from "./secured-node.ts"
 import { BY_A, NOTHING_FOUND, ViewSession, valuesOf } from "./view-session.ts"
@@ -164,4 +165,28 @@ test("looking takes SELECT on the base table, mending MODIFY too", async () => {
     await prepareWith(`GRANT ${permission} ON ks.t TO u`)
     for (const statement of statements) await ask("u", statement)
   }
+})
+
+test("a view that is made immediate is not caught up while a row could not be settled", async () => {
+  const session = await ViewSession.start(5)
+  await session.createView("WITH refresh = 'on_demand'")
+  await session.run("DELETE FROM k.t WHERE p = 0")
+  const changing = vi.spyOn(AgreedRows.prototype, "agreed").mockRejectedValue(new NotAgreedError("the base row changes"))
+  onTestFinished(() => changing.mockRestore())
+  await session.run("ALTER MATERIALIZED VIEW k.v WITH refresh = 'immediate'")
+  await session.cluster.sleep(30_000)
+  await expect(session.run("WAIT FOR VIEW k.v")).rejects.toThrow("has not ended")
+  changing.mockRestore()
+  await session.run("WAIT FOR VIEW k.v")
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
+test("a job does not wait for a dead node of a data centre that has nothing of the keyspace", async () => {
+  const session = await ViewSession.start(0, { configure: (node) => ({ dataCenter: node === 3 ? "far" : "near" }) })
+  await session.run("CREATE KEYSPACE n WITH replication = {'class': 'NetworkTopologyStrategy', 'near': 2}")
+  await session.run("CREATE TABLE n.t (p int PRIMARY KEY, a int)")
+  await session.run(BY_A.replaceAll("k.", "n."))
+  await session.run("WAIT FOR VIEW n.v")
+  session.cluster.kill(3)
+  expect(await session.one("REPAIR MATERIALIZED VIEW n.v")).toMatchObject(NOTHING_FOUND)
 })

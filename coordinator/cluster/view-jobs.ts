@@ -3,13 +3,14 @@
 // The log has what was ordered and what came of it; progress stays with the nodes. A job that somebody starts is named by its kind and the
 // epoch of its entry: `repair-57`. Builds and the background scrub need no entry and are named by their table: `build-1001`, `scrub-1000`.
 //
-//   running      every node with tokens owes its share                      start
+//   running      every replica of the keyspace owes its share               start
 //   done         every node has reported it, for the same owners of ranges  report
 //   incomplete   the same, but some entries could not be settled            report
 //   cancelled                                                               cancel
 import type { Epoch, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { ViewScope } from "../../data/view-scope.ts"
+import { parseReplication } from "./replication.ts"
 
 export const MAX_RUNNING_JOBS = 64
 /** Of each kind, so that scheduled refreshes do not push out what an operator has asked for. */
@@ -90,7 +91,7 @@ interface Cluster {
   readonly epoch: Epoch
   readonly ringEpoch: Epoch
   readonly schema: SchemaDescriptor
-  readonly nodes: readonly { readonly node: number; readonly tokens: readonly unknown[] }[]
+  readonly nodes: readonly { readonly node: number; readonly dataCenter: string; readonly tokens: readonly unknown[] }[]
   readonly viewBuilds: readonly { readonly view: TableId; readonly node: number; readonly status: string }[]
 }
 
@@ -120,7 +121,7 @@ export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Clust
   if (step.step === "cancel") return ended(state, { ...job, state: "cancelled", endedAtMs: step.atMs })
   const reported: ViewJob["shares"] = { ...job.shares, [step.node]: { counts: step.counts, ringEpoch: step.ringEpoch } }
   const shares = without(reported, (node) => reported[node]?.ringEpoch !== cluster.ringEpoch)
-  if (cluster.nodes.some(({ node, tokens }) => tokens.length > 0 && shares[node] === undefined)) {
+  if (replicasOf(job.view, cluster).some(({ node }) => shares[node] === undefined)) {
     return { ...state, jobs: state.jobs.map((each) => (each === job ? { ...job, shares } : each)) }
   }
   const isDone = Object.values(shares).every(({ counts }) => counts.unsettled === 0)
@@ -181,6 +182,13 @@ export function viewsOf(schema: SchemaDescriptor): Map<TableId, TableDescriptor>
 export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
   return nodes.every(({ node, tokens }) =>
     tokens.length === 0 || viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS"))
+}
+
+/** The nodes that may have something of the view. */
+function replicasOf(view: TableId, { schema, nodes }: Cluster): Cluster["nodes"] {
+  const keyspace = schema.keyspaces.find(({ tables }) => tables.some(({ id }) => id === view))
+  const { dataCenters } = parseReplication(keyspace?.replication ?? {}, 0)
+  return nodes.filter(({ tokens, dataCenter }) => tokens.length > 0 && (dataCenters.size === 0 || dataCenters.has(dataCenter)))
 }
 
 function started(state: ViewJobsState, id: string, order: JobOrder): ViewJobsState {

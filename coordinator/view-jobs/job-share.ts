@@ -164,7 +164,12 @@ export class JobShare {
       const { again, counts, leastUnsettled } = this.#place
       const isBetter = counts.unsettled < (leastUnsettled ?? Infinity)
       const idleRounds = this.#place.idleRounds + (isBetter ? 0 : 1)
-      if (again.length === 0 || idleRounds >= MAX_IDLE_ROUNDS) return true
+      if (again.length === 0) return true
+      if (idleRounds >= MAX_IDLE_ROUNDS) {
+        // The end of a catch-up says that the view has everything.
+        if (this.#job.isCatchUp !== true) return true
+        await this.#deps.clock.sleep(AFTER_ERROR_MS)
+      }
       if (!this.#job.isDryRun && !(await this.#untilReplaced(work))) return false
       this.#place = {
         ...this.#place, left: again, again: [], counts: { ...counts, unsettled: 0 },
