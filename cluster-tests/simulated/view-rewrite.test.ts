@@ -42,7 +42,7 @@ forSeeds("rewritten queries answer as the table would", "cluster-tests/simulated
   await delivered(cluster)
   const rows = await intRows(cluster, "SELECT * FROM k.t")
   let answered = 0
-  for (let count = 0; count < 150; count++) {
+  for (let count = 0; count < (answered > 30 ? 150 : 3000); count++) {
     // Near to what one of the views can answer.
     const { hasGroups, key, filtered, filter } = pick(random, views)
     const where = [

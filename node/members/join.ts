@@ -13,6 +13,7 @@
 //   whether all other owners are up ].
 //
 // A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
+import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { mayBegin } from "../../coordinator/cluster/moves.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
@@ -161,7 +162,9 @@ export function answerJoins(host: Host): void {
       try {
         reply(encodeControl(await admit(host, question)))
       } catch (error) {
-        host.log.warn(`A node could not join: ${(error as Error).message}`)
+        // It asks again. While a cluster comes back this is the usual course.
+        if (error instanceof MetadataUnavailableError) host.log.info(`A node waits to join: ${error.message}`)
+        else host.log.warn(`A node could not join: ${(error as Error).message}`)
       }
     })
   })
