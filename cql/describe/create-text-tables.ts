@@ -72,7 +72,7 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
 export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
   const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
   const shown = shownTable(view)
-  const selectors = written?.selectors.map(selectorText) ?? inTextOrder(view).map((column) => quoteIdentifier(column.name))
+  const selectors = written?.selectors.map(selectorText) ?? shown.columns.map((column) => quoteIdentifier(column.name))
   const selection = groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,

@@ -5,8 +5,9 @@ import type { Buffer } from "../../runtime/pure.ts"
 import { FunctionFailureError } from "../errors.ts"
 import {
   type Decimal, type IntegerName, type NumericName, addDecimals, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger,
-  isInteger, rescale,
+  isInteger, parseDecimal, precisionOf, rescale,
 } from "./numbers.ts"
+import { javaNumber } from "./value-text.ts"
 
 export type ArithmeticOperator = "+" | "-" | "*" | "/" | "%"
 
@@ -35,7 +36,8 @@ export function operationFailure(operator: ArithmeticOperator, leftType: string,
 /** `left` and `right` are serialised and not null or empty. Throws FunctionFailureError for a division by zero. */
 export function calculate(operator: ArithmeticOperator, left: Buffer, leftType: NumericName, right: Buffer, rightType: NumericName): Buffer {
   const type = arithmeticType(leftType, rightType)
-  if (type === "float" || type === "double") return encodeFloating(type, floating(operator, decodeAsNumber(leftType, left), decodeAsNumber(rightType, right)))
+  if (type === "float") return encodeFloating(type, floating(operator, Math.fround(decodeAsNumber(leftType, left)), Math.fround(decodeAsNumber(rightType, right))))
+  if (type === "double") return encodeFloating(type, floating(operator, decodeAsNumber(leftType, left), decodeAsNumber(rightType, right)))
   const fail = (cause: string): never => {
     throw operationFailure(operator, leftType, rightType, cause)
   }
@@ -45,15 +47,10 @@ export function calculate(operator: ArithmeticOperator, left: Buffer, leftType: 
 }
 
 function decimalOperand(type: NumericName, bytes: Buffer, fail: (cause: string) => never): Decimal {
-  if (type === "float" || type === "double") {
-    const number = decodeAsNumber(type, bytes)
-    if (!Number.isFinite(number)) fail(`${Number.isNaN(number) ? "A NaN" : "An infinite number"} cannot be converted into a decimal`)
-  }
-  const value = decodeAsDecimal(type, bytes)
-  if (!isInteger(type) || type === "varint") return value
-  // Up to 10^7 a double is printed with a digit behind the point, beyond with an exponent that takes the zeros.
-  const size = value.unscaled < 0n ? -value.unscaled : value.unscaled
-  return size < 10_000_000n ? { unscaled: value.unscaled * 10n, scale: 1 } : stripZeros(value)
+  if (type === "decimal" || type === "varint") return decodeAsDecimal(type, bytes)
+  const number = decodeAsNumber(type, bytes)
+  if (!Number.isFinite(number)) fail(`${Number.isNaN(number) ? "A NaN" : "An infinite number"} cannot be converted into a decimal`)
+  return parseDecimal(javaNumber(number, false))
 }
 
 function floating(operator: ArithmeticOperator, a: number, b: number): number {
@@ -98,7 +95,7 @@ function decimal(operator: ArithmeticOperator, a: Decimal, b: Decimal, fail: (ca
     case "/":
       return b.unscaled === 0n ? fail("BigInteger divide by zero") : quotient(a, b)
     case "%": {
-      if (b.unscaled === 0n) fail("Division by zero")
+      if (b.unscaled === 0n) fail(a.unscaled === 0n ? "Division undefined" : "Division by zero")
       return remainder(a, b)
     }
   }
@@ -117,7 +114,8 @@ function remainder(a: Decimal, b: Decimal): Decimal {
 
 /** REQUIRES: `b` is not zero. */
 function quotient(a: Decimal, b: Decimal): Decimal {
-  const scale = Math.min(MAX_QUOTIENT_SCALE, Math.max(MIN_QUOTIENT_SCALE, a.scale, b.scale))
+  const leadingZeros = Math.max(0, precisionOf(b) - b.scale - (precisionOf(a) - a.scale))
+  const scale = Math.min(MAX_QUOTIENT_SCALE, Math.max(MIN_QUOTIENT_SCALE + leadingZeros, a.scale, b.scale))
   // a / b at this scale, one digit more for rounding half up.
   const digits = rescale(a, scale + 1 + b.scale) / b.unscaled
   const half = digits < 0n ? -5n : 5n

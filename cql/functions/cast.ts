@@ -5,7 +5,7 @@ import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { type ScalarFunction, scalar } from "./function.ts"
 import {
-  type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger, isInteger, numericName,
+  type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger, isInteger, numericName, parseDecimal,
 } from "./numbers.ts"
 import { decodeDateMs, decodeMs, encodeDate, encodeMs, timeUuidMs } from "./time-functions.ts"
 import { nativeText } from "./value-text.ts"
@@ -14,9 +14,14 @@ type Convert = (value: Buffer) => Buffer
 
 /** Throws InvalidRequestError, which names the operand, when there is no such cast. */
 export function castFunction(from: CqlType, to: CqlType, operand: string): ScalarFunction {
-  const convert = typeName(from) === typeName(to) ? (value: Buffer) => value : conversion(from, to)
+  const name = `castas${typeName(to)}`
+  // The bytes stay as they are, and an empty text is a text.
+  if (typeName(from) === typeName(to) || (typeName(from) === "ascii" && typeName(to) === "text")) {
+    return { kind: "scalar", name, argumentTypes: [from], returnType: to, deterministic: true, execute: ([value]) => value ?? null }
+  }
+  const convert = conversion(from, to)
   if (convert === null) throw new InvalidRequestError(`${operand} cannot be cast to ${typeName(to)}`)
-  return scalar(`castas${typeName(to)}`, [from], to, ([value]) => convert(value as Buffer))
+  return scalar(name, [from], to, ([value]) => convert(value as Buffer))
 }
 
 function conversion(from: CqlType, to: CqlType): Convert | null {
@@ -30,19 +35,19 @@ function conversion(from: CqlType, to: CqlType): Convert | null {
 
 function numeric(from: NumericName, to: NumericName): Convert {
   if (to === "float" || to === "double") return (value) => encodeFloating(to, decodeAsNumber(from, value))
+  if (to === "decimal" && !isInteger(from)) return (value) => encodeDecimal(parseDecimal(nativeText(from, value) as string))
   if (to === "decimal") return (value) => encodeDecimal(decodeAsDecimal(from, value))
   return (value) => (isInteger(from) ? encodeInteger(to, decodeInteger(value)) : encodeInteger(to, saturated(from, to, value)))
 }
 
-/** Java casts a floating number beyond the type's range to its nearest end. */
+/** Java casts a floating number beyond the type's range to its nearest end. A varint is made by way of a bigint. */
 function saturated(from: NumericName, to: NumericName, value: Buffer): bigint {
-  if (from === "decimal") return decimalToInteger(decodeAsDecimal(from, value))
+  if (from === "decimal") return BigInt.asIntN(64, decimalToInteger(decodeAsDecimal(from, value)))
   const number = decodeAsNumber(from, value)
   if (Number.isNaN(number)) return 0n
-  const bits = to === "bigint" ? 63n : 31n
+  const bits = to === "bigint" || to === "varint" ? 63n : 31n
   const max = (1n << bits) - 1n
   const whole = Number.isFinite(number) ? BigInt(Math.trunc(number)) : number > 0 ? max : -max - 1n
-  if (to === "varint") return whole
   return whole > max ? max : whole < -max - 1n ? -max - 1n : whole
 }
 

@@ -34,11 +34,10 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   const at = civilDate(splitDays(ms).days)
   const start = civilDate(splitDays(from).days)
   let count = Math.trunc(((at.year - start.year) * 12 + at.month - start.month) / months)
-  let floor = addMonths(from, count * months) + BigInt(count) * step
-  while (step > 0n && floor > ms) {
-    count--
-    floor = addMonths(from, count * months) + BigInt(count) * step
-  }
+  let whole = addMonths(from, count * months)
+  // Month by month, as Cassandra goes back: a day that a short month has cut stays cut.
+  for (; step > 0n && whole + BigInt(count) * step > ms; count--) whole = addMonths(whole, -months)
+  const floor = whole + BigInt(count) * step
   return floor > from ? floor : from
 }
 

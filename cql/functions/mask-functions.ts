@@ -62,8 +62,8 @@ const maskHash: Overload = (args) => {
   }
 }
 
-/** `hides`: is the character at `index` of `length` masked, with so many at each end? */
-function maskPart(name: string, hides: (index: number, length: number, begin: number, end: number) => boolean): Overload {
+/** `hidesInner`: what lies between the two ends is masked, not they. */
+function maskPart(name: string, hidesInner: boolean): Overload {
   const parameters = "[text|varchar|ascii], int, int, [text]"
   return (args) => {
     const type = maskedType(name, parameters, [3, 4], args)
@@ -78,11 +78,12 @@ function maskPart(name: string, hides: (index: number, length: number, begin: nu
       return pad
     }
     const masked = mask(name, [type, INT, INT, TEXT].slice(0, args.length), type, ([value, begin, end, padding]) => {
-      if (value === null || value === undefined) return null
       const pad = padOf(padding)
+      if (value === null || value === undefined) return null
       const text = asBuffer(value).toString()
-      const [from, to] = [count(begin), count(end)]
-      const shown = Array.from({ length: text.length }, (_, index) => (hides(index, text.length, from, to) ? pad : text[index])).join("")
+      // Wraps around as Java's int does.
+      const [first, last] = [count(begin), (text.length - 1 - count(end)) | 0]
+      const shown = Array.from({ length: text.length }, (_, index) => ((index >= first && index <= last) === hidesInner ? pad : text[index])).join("")
       return Buffer.from(shown.replace(unencodable, "?"))
     })
     return { ...masked, checkArgument: (index, value) => void (index === 3 && padOf(value)) }
@@ -94,9 +95,9 @@ function requireType(name: string, argument: FunctionArgument, type: CqlType): v
   throw new InvalidRequestError(`Function system.${name} requires an argument of type ${typeName(type)}, but found argument ${argument.text} of type ${argument.type === null ? "?" : typeName(argument.type)}`)
 }
 
-/** Null and what is negative hide nothing at that end. */
+/** Null is none. */
 function count(bytes: Uint8Array | null | undefined): number {
-  return bytes === null || bytes === undefined || bytes.length === 0 ? 0 : Math.max(0, asBuffer(bytes).readInt32BE(0))
+  return bytes === null || bytes === undefined || bytes.length === 0 ? 0 : asBuffer(bytes).readInt32BE(0)
 }
 
 const NATIVE_MASKS: Partial<Record<NativeTypeName, Buffer>> = {
@@ -137,7 +138,7 @@ export function maskFunctions(): [string, readonly Overload[]][] {
     ["mask_default", [maskDefault]],
     ["mask_replace", [maskReplace]],
     ["mask_hash", [maskHash]],
-    ["mask_inner", [maskPart("mask_inner", (index, length, begin, end) => index >= begin && index < length - end)]],
-    ["mask_outer", [maskPart("mask_outer", (index, length, begin, end) => index < begin || index >= length - end)]],
+    ["mask_inner", [maskPart("mask_inner", true)]],
+    ["mask_outer", [maskPart("mask_outer", false)]],
   ]
 }

@@ -6,7 +6,7 @@ import { exactExp, exactLog, exactLog10 } from "./exact-math.ts"
 import { type Overload, native, scalar } from "./function.ts"
 import {
   type Decimal, type IntegerName, NUMERIC_TYPES, type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger,
-  isInteger, powerOfTen,
+  isInteger, powerOfTen, rescale,
 } from "./numbers.ts"
 
 type OneNumber = (value: number) => number
@@ -59,8 +59,8 @@ function round(type: NumericName): Overload {
     if (type === "float" || type === "double") return encodeFloating(type, roundFloating(decodeAsNumber(type, bytes), type === "float" ? 2 ** 31 : 2 ** 63))
     const { unscaled, scale } = decodeAsDecimal(type, bytes)
     if (scale <= 0) return encodeDecimal({ unscaled: unscaled * powerOfTen(-scale), scale: 0 })
-    const half = 5n * powerOfTen(scale - 1)
-    return encodeDecimal({ unscaled: decimalToInteger({ unscaled: unscaled + (unscaled < 0n ? -half : half), scale }), scale: 0 })
+    const tenths = rescale({ unscaled, scale }, 1)
+    return encodeDecimal({ unscaled: (tenths + (tenths < 0n ? -5n : 5n)) / 10n, scale: 0 })
   })
 }
 

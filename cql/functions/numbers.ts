@@ -85,7 +85,9 @@ export function decodeFloating(name: NumericName, bytes: Uint8Array): number {
 }
 export function encodeFloating(name: "float" | "double", value: number): Buffer {
   const out = Buffer.alloc(name === "float" ? 4 : 8)
-  if (name === "float") out.writeFloatBE(value)
+  // What bits a calculation leaves in a NaN is up to the processor and the engine.
+  if (Number.isNaN(value)) out.writeUInt16BE(name === "float" ? 0x7fc0 : 0x7ff8)
+  else if (name === "float") out.writeFloatBE(value)
   else out.writeDoubleBE(value)
   return out
 }
@@ -96,16 +98,17 @@ export function decodeAsNumber(name: NumericName, bytes: Uint8Array): number {
   return Number(decodeInteger(bytes))
 }
 
+/** REQUIRES: no floating type; those go by way of their text. */
 export function decodeAsDecimal(name: NumericName, bytes: Uint8Array): Decimal {
   if (name === "decimal") return decodeDecimal(bytes)
-  if (name === "float" || name === "double") return parseDecimal(decodeFloating(name, bytes))
+  assert(isInteger(name), "a whole number")
   return { unscaled: decodeInteger(bytes), scale: 0 }
 }
 
-/** The exact digits JavaScript prints for the number. Throws InvalidRequestError for NaN and the infinities. */
-export function parseDecimal(value: number): Decimal {
-  const match = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]\d+))?$/.exec(String(value))
-  if (match === null) throw new InvalidRequestError(`${value} is no decimal`)
+/** Of a floating number as Java prints it. Throws InvalidRequestError for NaN and the infinities. */
+export function parseDecimal(text: string): Decimal {
+  const match = /^(-?)(\d+)(?:\.(\d+))?(?:E(-?\d+))?$/.exec(text)
+  if (match === null) throw new InvalidRequestError(`${text} is no decimal`)
   const fraction = match[3] ?? ""
   const digits = BigInt(`${match[1] ?? ""}${match[2] ?? ""}${fraction}`)
   return { unscaled: digits, scale: fraction.length - Number(match[4] ?? 0) }
@@ -148,5 +151,11 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
 /** The unscaled digits at another scale; digits are cut towards zero. */
 export function rescale(value: Decimal, scale: number): bigint {
   const shift = scale - value.scale
+  if (value.unscaled === 0n || (shift < -MAX_SHIFT && -shift >= precisionOf(value))) return 0n
   return shift >= 0 ? value.unscaled * powerOfTen(shift) : value.unscaled / powerOfTen(-shift)
+}
+
+/** The number of its unscaled digits. */
+export function precisionOf({ unscaled }: Decimal): number {
+  return (unscaled < 0n ? -unscaled : unscaled).toString().length
 }

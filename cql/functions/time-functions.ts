@@ -45,8 +45,8 @@ export function timeUuidMs(uuid: Buffer): number {
   const quotient = Math.floor(highBits / STEPS_PER_MS)
   const rest = (highBits % STEPS_PER_MS) * 0x100000000 + uuid.readUInt32BE(0)
   const ms = quotient * 0x100000000 + Math.floor(rest / STEPS_PER_MS) - GREGORIAN_TO_UNIX_MS
-  // Before 1970 parts of a millisecond are cut towards it, as Cassandra's are.
-  return ms < 0 && rest % STEPS_PER_MS !== 0 ? ms + 1 : ms
+  // Before 1970 parts of a millisecond are cut towards it, as Cassandra's are; parts of a microsecond do not count.
+  return ms < 0 && rest % STEPS_PER_MS >= 10 ? ms + 1 : ms
 }
 
 /** A version 1 UUID of now with random clock sequence and node (multicast bit set, as no network card has). */
@@ -74,8 +74,8 @@ export function decodeMs(bytes: Buffer): bigint {
 }
 export function encodeDate(ms: bigint): Buffer {
   const out = Buffer.allocUnsafe(4)
-  // Towards the epoch, as Cassandra counts them: an afternoon of 1969-12-31 is of the day after.
-  const days = Number(ms / BigInt(MS_PER_DAY)) + DATE_EPOCH
+  // Towards the epoch, as Cassandra counts them: an afternoon of 1969-12-31 is of the day after. Parts of a second do not count.
+  const days = Number((ms < 0n ? ms - 999n : ms) / BigInt(MS_PER_DAY)) + DATE_EPOCH
   if (days < 0 || days > 0xffffffff) throw new InvalidRequestError(`Cannot convert ${ms} ms since epoch to a date: out of range`)
   out.writeUInt32BE(days, 0)
   return out

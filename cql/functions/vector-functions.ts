@@ -7,15 +7,20 @@ import { type FunctionArgument, type Overload, asBuffer, scalar } from "./functi
 
 type Similarity = (a: readonly number[], b: readonly number[]) => number
 
-const dot: Similarity = (a, b) => a.reduce((sum, value, index) => sum + value * (b[index] as number), 0)
+const { fround } = Math
+
+/** Every step is rounded to a float, as in Cassandra. */
+const dot: Similarity = (a, b) => a.reduce((sum, value, index) => fround(sum + fround(value * (b[index] as number))), 0)
 
 const SIMILARITIES: Readonly<Record<string, Similarity>> = {
   similarity_cosine: (a, b) => {
-    const lengths = dot(a, a) * dot(b, b)
-    if (lengths === 0) throw new InvalidRequestError("Function system.similarity_cosine doesn't support all-zero vectors.")
-    return (1 + dot(a, b) / Math.sqrt(lengths)) / 2
+    if ([a, b].some((vector) => vector.every((value) => value === 0))) throw new InvalidRequestError("Function system.similarity_cosine doesn't support all-zero vectors.")
+    return (1 + fround(dot(a, b) / Math.sqrt(dot(a, a) * dot(b, b)))) / 2
   },
-  similarity_euclidean: (a, b) => 1 / (1 + a.reduce((sum, value, index) => sum + (value - (b[index] as number)) ** 2, 0)),
+  similarity_euclidean: (a, b) => {
+    const differences = a.map((value, index) => fround(value - (b[index] as number)))
+    return 1 / fround(1 + dot(differences, differences))
+  },
   similarity_dot_product: (a, b) => (1 + dot(a, b)) / 2,
 }
 

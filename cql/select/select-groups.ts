@@ -31,7 +31,7 @@ class FirstRow implements RowValues {
   keep(row: RowReader): void {
     for (let slot = 0; slot < this.#values.length; slot++) {
       this.#values[slot] = copyOf(row.value(slot))
-      this.#cells[slot] = row.cells(slot)
+      this.#cells[slot] = row.cells(slot).map(copyOfCell)
     }
   }
   clear(): void {
@@ -284,4 +284,10 @@ export function prefixOf(bytes: Buffer, start: number, columns: number): Buffer 
   let end = start
   for (let column = 0; column < columns; column++) end = componentEnd(bytes, end)
   return Buffer.from(bytes.subarray(start, end))
+}
+
+/** Paths and values are views of bytes that the next row is written over. */
+function copyOfCell(cell: Cell): Cell {
+  const { path, value } = cell
+  return { ...cell, path: path === null ? null : copyOf(asBuffer(path)), value: value === null ? null : copyOf(asBuffer(value)) }
 }

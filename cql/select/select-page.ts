@@ -61,9 +61,9 @@ export class Page {
     this.#perPartitionLimit = distinct ? 1 : perPartitionLimit
     this.#count = 0
     this.#taken = 0
+    const terms = bindTerms(selection, values)
     this.#predicates = filters.map((filter) => filter(values))
     this.#nearest = ann === null ? null : new NearestRows(wantedVector(ann, values), max)
-    const terms = bindTerms(selection, values)
     if (this.#groups === null) this.#output.start(terms, nowSeconds)
     else this.#groups.start(values, terms, nowSeconds, this.#sortsGroups ? NO_LIMIT : max, perPartitionLimit)
   }

@@ -81,6 +81,8 @@ export class SelectRun implements Select, FiguresSink {
   /** Rows (groups) of the position's partition on this page and before. */
   #taken = 0
   #stopped = false
+  /** Refused when reading begins, so that the warnings come with the error. */
+  #isPagedAndSorted = false
 
   constructor(definition: SelectDefinition, release: (run: SelectRun) => void) {
     this.#definition = definition
@@ -100,30 +102,27 @@ export class SelectRun implements Select, FiguresSink {
     this.#limit = boundLimit(definition.limit, "limit", values)
     this.#perPartitionLimit = boundLimit(definition.perPartitionLimit, "per partition limit", values)
     if (this.#resuming !== null) this.#limit = Math.min(this.#limit, this.#resuming.limit)
-    // Also with a LIMIT below the page: rows are sorted before they are cut off.
-    if (definition.sortColumns > 0 && options.pageSize > 0) {
-      throw new InvalidRequestError(
-        "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either remove the ORDER BY or the IN and sort client side, or disable paging for this query",
-      )
-    }
-    this.#warnings = definition.ann === null ? definition.warnings : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
-    this.#slices = this.#bindSlices(values)
-    this.#figures = definition.figureIndexes === null ? null : new FigureChoice(definition.table, this.#slices)
-    this.#index = definition.where.index?.bind(values)
-    this.#targets = this.#bindTargets(values)
-    this.#target = 0
-    if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
-    else if (this.#resuming !== null) this.#resume(this.#resuming)
+    // Values are bound in Cassandra's order, which decides the mistake that is named: of the selection, of filters, of keys.
     const isOneGroup = definition.selection.aggregates.length > 0 && definition.grouping === null
     const isOnePage = isOneGroup || definition.ann !== null || definition.across !== null
     const paged = options.pageSize > 0 && !isOnePage && !(definition.distinct && definition.grouping !== null)
     this.#pageSize = paged ? options.pageSize : Infinity
     this.#page.start(values, nowSeconds, Math.min(this.#pageSize, this.#limit), this.#perPartitionLimit)
+    this.#warnings = definition.ann === null ? definition.warnings : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
+    this.#targets = this.#bindTargets(values)
+    this.#slices = this.#bindSlices(values)
+    if (this.#slices?.length === 0) this.#targets = []
+    this.#figures = definition.figureIndexes === null ? null : new FigureChoice(definition.table, this.#slices)
+    this.#index = definition.where.index?.bind(values)
+    this.#target = 0
+    if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
+    else if (this.#resuming !== null) this.#resume(this.#resuming)
+    // Also with a LIMIT below the page: rows are sorted before they are cut off.
+    this.#isPagedAndSorted = definition.sortColumns > 0 && options.pageSize > 0 && (this.#targets.length > 0 || isOneGroup || definition.grouping !== null)
   }
 
   #bindTargets(values: BoundValues): Target[] {
     const { table, where, equalKey } = this.#definition
-    if (this.#slices?.length === 0) return []
     if (equalKey !== null) return [{ kind: "key", key: equalKey.key(values) }]
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
     if (range === null) return []
@@ -157,6 +156,11 @@ export class SelectRun implements Select, FiguresSink {
   }
 
   next(): ReadCommand | null {
+    if (this.#isPagedAndSorted) {
+      throw new InvalidRequestError(
+        "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either remove the ORDER BY or the IN and sort client side, or disable paging for this query",
+      )
+    }
     if (this.#command !== null) this.#finishCommand(this.#command)
     const target = this.#stopped || this.#page.full ? undefined : this.#targets[this.#target]
     if (target === undefined) {

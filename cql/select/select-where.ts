@@ -45,6 +45,8 @@ export interface WhereOptions {
   readonly allowFiltering: boolean
   /** Of a SELECT DISTINCT, which says so before it speaks of filtering. */
   readonly distinct?: boolean
+  /** Static columns are selected, and none of rows. */
+  readonly isStaticOnly?: boolean
   /** ORDER BY ... ANN OF: the vector column. */
   readonly ann?: ColumnSchema | null
   /** Indexes serve reads only. */
@@ -78,6 +80,7 @@ export function compileWhere(table: TableSchema, relations: readonly Relation[],
     clustering: [...clustering, ...conditionsOf("clustering")], clusteringIsPrefix: rest.length === 0 && conditionsOf("clustering").length === 0,
     others: [...others, ...conditionsOf("regular", "static")],
   }
+  if (options.isStaticOnly === true && planning.clustering.length > 0) throw new InvalidRequestError("Cannot restrict clustering columns when selecting only static columns")
   if (ann !== null) checkAnn(planning)
   else if (reads && planning.others.some((restriction) => "columns" in restriction && isIndexedVector(table, restriction.columns[0] as ColumnSchema))) {
     throw new InvalidRequestError("Vector indexes only support ANN queries")

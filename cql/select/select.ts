@@ -39,11 +39,8 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   const selected = selectedColumns(table, selection)
   const { allowFiltering, distinct } = statement
   const ann = compileAnn(table, statement.orderBy, termContext)
-  const where = compileWhere(table, statement.where, { allowFiltering, distinct, ann: ann === null ? null : ann.column }, termContext)
   const isStaticOnly = selected.some(({ kind }) => kind === "static") && selected.every(({ kind }) => kind === "static" || kind === "partition_key")
-  if (where.restrictsClustering && isStaticOnly) {
-    throw new InvalidRequestError("Cannot restrict clustering columns when selecting only static columns")
-  }
+  const where = compileWhere(table, statement.where, { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column }, termContext)
   const grouping = compileGrouping(table, statement.groupBy, where, termContext)
   const aggregates = selection.aggregates.length > 0
   if (having.length > 0 && distinct) throw new InvalidRequestError("SELECT DISTINCT is not allowed on groups that are filtered by HAVING")

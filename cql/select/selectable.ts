@@ -76,8 +76,9 @@ export class SelectableCompiler {
       case "cast": {
         const operand = this.compile(node.operand)
         const type = resolveTypeNode(node.type, this.#context)
-        // To its own type: the operand itself, name and all.
-        if (typeName(operand.type) === typeName(type)) return operand
+        // To its own type: the operand itself, name and all. For Cassandra a descending column is of another.
+        const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
+        if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
         return this.#call(castFunction(operand.type, type, operand.name), [operand], `cast(${operand.name} as ${typeName(type)})`)
       }
       case "cellAttribute":
@@ -173,6 +174,7 @@ export class SelectableCompiler {
     const compiled = node.elements.map((element) => (isTerm(element) ? null : this.compile(element)))
     const type = compiled.find((expression) => expression !== null)?.type
     if (type === undefined) throw this.#untyped(node)
+    if (node.kind === "set" && typeName(type) === "duration") throw new InvalidRequestError("Durations are not allowed inside sets: frozen<set<duration>>")
     const parts = compiled.map((expression, index) => expression ?? this.#termExpression(node.elements[index] as Term, type, "[selection]"))
     const odd = parts.find((part) => testType(part.type, type) === "none")
     if (odd !== undefined) throw new InvalidRequestError(`Invalid ${node.kind} literal: ${odd.name} is not of type ${typeName(type)}`)

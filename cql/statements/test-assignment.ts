@@ -136,7 +136,8 @@ function testFields(fields: readonly { readonly name: string; readonly value: Te
   if (type.kind !== "udt") return "none"
   for (const { name, value } of fields) {
     const field = type.fields.find((candidate) => candidate.name === name)
-    if (field === undefined || testAssignment(value, field.type, context) === "none") return "none"
+    // A field that there is not is named when the term is compiled.
+    if (field !== undefined && testAssignment(value, field.type, context) === "none") return "none"
   }
   return "weak"
 }

@@ -147,7 +147,7 @@ export class BoundCas implements CasRequest {
   #add({ plan, values }: CasMember): void {
     const { conditions = null, target } = plan.definition
     const clustering = plan.namesRows ? (plan.clusterings(values)[0] ?? null) : null
-    if (plan.readsFirst && clustering !== null) this.#alsoRead.push(clustering)
+    if (clustering !== null && plan.definition.operations.some(({ needsRead, column }) => needsRead === true && column.kind !== "static")) this.#alsoRead.push(clustering)
     if (conditions === null) return
     if (conditions.kind !== "columns") {
       const onlyStatics = plan.definition.operations.length > 0 && plan.definition.operations.every(({ column }) => column.kind === "static")
