@@ -5,7 +5,7 @@ import { numericName } from "../../cql/functions/numbers.ts"
 import { findOperation } from "../../cql/functions/operations.ts"
 import type { Choices } from "./choices.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
-import { type Column, type Model, type Table, columnsOf, isMultiCellCollection, isSameType, nameOf, valueColumns } from "./model.ts"
+import { type Column, type Model, type Table, columnsOf, hasDecimals, isMultiCellCollection, isSameType, nameOf, valueColumns } from "./model.ts"
 import { RandomValues } from "./random-values.ts"
 import { type Signature, castsOf, signaturesFor } from "./signatures.ts"
 import { jsonText } from "../../cql/functions/value-text.ts"
@@ -41,7 +41,7 @@ export class Expressions {
   /** What a statement writes or compares with: mostly a value, sometimes what functions make. */
   term(type: CqlType, value = this.#values.of(type)): Fragment {
     if (!this.#choices.chance(8)) return [value]
-    const isJson = !this.#choices.profile.isComparable || !typeName(type).includes("decimal")
+    const isJson = !this.#choices.profile.isComparable || !hasDecimals(type)
     if (isJson && this.#choices.chance(25)) return cql`${this.#choices.one(["from_json", "fromjson"])}(${this.#json(type)})`
     return this.ofType(type, 1).fragment
   }

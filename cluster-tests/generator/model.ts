@@ -81,6 +81,10 @@ export function isCollection(type: CqlType): type is Extract<CqlType, { kind: "l
 export function isMultiCellCollection(type: CqlType): boolean {
   return isCollection(type) && isMultiCell(type)
 }
+/** At any depth, in user types too. */
+export function hasDecimals(type: CqlType): boolean {
+  return JSON.stringify(type).includes('"decimal"')
+}
 export function isSameType(a: CqlType, b: CqlType): boolean {
   return typeName(a) === typeName(b)
 }

@@ -61,6 +61,9 @@ export class SchemaChanges {
     const { types } = this.#model
     const partition = choices.many(1, choices.one([1, 1, 2, 3]), () => newColumn(choices, this.#columnName("k"), this.#types.key(types), "partition_key"))
     const clustering = choices.many(0, 3, () => newColumn(choices, this.#columnName("c"), this.#types.key(types), "clustering", choices.chance(30)))
+    // Some dozens of rows, however many columns the key has: Cassandra's time goes with the rows that it reads.
+    const keys = [...partition, ...clustering]
+    if (choices.profile.isComparable && keys.length > 2) for (const { pool } of keys) pool.splice(keys.length === 3 ? 3 : 2)
     const typeOf = (): CqlType => (isCounter ? nativeType("counter") : this.#types.column(types))
     const statics = clustering.length === 0 ? [] : choices.many(0, 2, () => newColumn(choices, this.#columnName("s"), typeOf(), "static"))
     const regulars = choices.many(isCounter ? 1 : 0, isCounter ? 2 : 6, () => newColumn(choices, this.#columnName("v"), typeOf(), "regular"))

@@ -87,7 +87,8 @@ export class World {
       [3, () => this.#row()],
       [2, () => this.#view()],
       [2, () => this.#index()],
-      [3, () => this.#change(this.#changes.next())],
+      // One takes Cassandra as long as fifty other statements.
+      [choices.profile.isComparable ? 1 : 3, () => this.#change(this.#changes.next())],
       [this.#prepared.length > 0 ? 3 : 0, () => ({ step: { kind: "ask" as const, request: choices.one(this.#prepared), literal: null }, production: null, accepted: () => undefined })],
     ])()
   }

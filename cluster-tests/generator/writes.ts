@@ -1,12 +1,12 @@
 // INSERT, INSERT JSON, UPDATE, DELETE and BATCH for the tables of the model.
 import { isMultiCell } from "../../data/cql-type.ts"
-import { nativeType, typeName } from "../../data/types/type-name.ts"
+import { nativeType } from "../../data/types/type-name.ts"
 import { jsonName, jsonText } from "../../cql/functions/value-text.ts"
 import type { Choices } from "./choices.ts"
 import { Conditions } from "./conditions.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, type Value, cql, join } from "./fragment.ts"
-import { type Column, type Model, type Table, columnsOf, isMultiCellCollection, keyColumns, nameOf, valueColumns } from "./model.ts"
+import { type Column, type Model, type Table, columnsOf, hasDecimals, isMultiCellCollection, keyColumns, nameOf, valueColumns } from "./model.ts"
 import { RandomValues } from "./random-values.ts"
 
 export interface WriteOptions {
@@ -100,7 +100,7 @@ export class Writes {
 
   /** Cassandra reads decimals in JSON as doubles. */
   #isWrittenAsJson(table: Table): boolean {
-    return !this.#choices.profile.isComparable || !table.columns.some(({ type }) => typeName(type).includes("decimal"))
+    return !this.#choices.profile.isComparable || !table.columns.some(({ type }) => hasDecimals(type))
   }
 
   #insertJson(table: Table, options: WriteOptions): Fragment {

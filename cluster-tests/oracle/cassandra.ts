@@ -28,11 +28,23 @@ const OPENS = [
 interface Tuning {
   readonly settings: readonly string[]
   readonly java: readonly string[]
+  /** Absent: Cassandra's own. */
+  readonly main?: string
 }
 
 const QUICK_TO_START: Tuning = {
   settings: ["commitlog_segment_size: 8MiB"],
   java: ["-Xms1G", "-Xmx1G", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dcassandra.unsafesystem=true"],
+}
+
+/** Idle workers spin, and one client needs one worker. */
+const ONE_CLIENT: Tuning = {
+  settings: ["commitlog_segment_size: 8MiB", "native_transport_max_threads: 1", "memtable_flush_writers: 1", "concurrent_compactors: 1", ...["read", "range", "write", "counter_write"].map((kind) => `${kind}_request_timeout: 30s`)],
+  java: [
+    "-Xms2G", "-Xmx2G", "-XX:+UseSerialGC", "-XX:+UseTransparentHugePages", "-XX:MaxInlineLevel=6", "-XX:FreqInlineSize=100", "-XX:-OmitStackTraceInFastThrow",
+    "-Dcassandra.unsafesystem=true", "-Dorg.apache.cassandra.disable_mbean_registration=true", "-Dlog.level=WARN",
+  ],
+  main: join(import.meta.dirname, "Forgetful.java"),
 }
 
 export class Cassandra {
@@ -49,6 +61,11 @@ export class Cassandra {
   /** Resolves when it answers. */
   static start(address: string, logins = false): Promise<Cassandra> {
     return Cassandra.#start(address, logins, QUICK_TO_START)
+  }
+
+  /** The same for a long run of statements, one after the other. */
+  static startForOneClient(address: string): Promise<Cassandra> {
+    return Cassandra.#start(address, false, ONE_CLIENT)
   }
 
   /** The same for benchmarks: with the optimizing compiler, G1 and memtables off the heap. `heap` as -Xmx takes it. */
@@ -73,7 +90,7 @@ export class Cassandra {
     writeFileSync(join(directory, "conf/cassandra.yaml"), settings(directory, address, logins, tuning))
     writeFileSync(join(directory, "conf/logback.xml"), logging(directory))
     const output = openSync(join(directory, "out.txt"), "a")
-    const process = spawn("java", [...tuning.java, ...javaArguments(directory, jars)], { stdio: ["ignore", output, output], cwd: directory })
+    const process = spawn("java", [...tuning.java, ...javaArguments(directory, jars), tuning.main ?? "org.apache.cassandra.service.CassandraDaemon"], { stdio: ["ignore", output, output], cwd: directory })
     const cassandra = new Cassandra(address, directory, process)
     try {
       await cassandra.#answers()
@@ -158,7 +175,7 @@ function settings(directory: string, address: string, logins: boolean, tuning: T
 }
 
 function logging(directory: string): string {
-  return `<configuration><appender name="F" class="ch.qos.logback.core.FileAppender"><file>${directory}/system.log</file><encoder><pattern>%-5level %date{ISO8601} %F:%L - %msg%n</pattern></encoder></appender><root level="INFO"><appender-ref ref="F"/></root></configuration>\n`
+  return `<configuration><appender name="F" class="ch.qos.logback.core.FileAppender"><file>${directory}/system.log</file><encoder><pattern>%-5level %date{ISO8601} %F:%L - %msg%n</pattern></encoder></appender><root level="\${log.level:-INFO}"><appender-ref ref="F"/></root></configuration>\n`
 }
 
 function javaArguments(directory: string, jars: string): string[] {
@@ -173,6 +190,6 @@ function javaArguments(directory: string, jars: string): string[] {
     // Schema changes are most of its work otherwise: nobody needs them after it has ended.
     "-Dcassandra.test.flush_local_schema_changes=false",
     "-Dcassandra.skip_wait_for_gossip_to_settle=0", "-Dcassandra.ring_delay_ms=1000", "-Dcassandra.superuser_setup_delay_ms=0",
-    `-javaagent:${join(jars, agent)}`, "-cp", `${directory}/conf:${jars}/*`, "org.apache.cassandra.service.CassandraDaemon",
+    `-javaagent:${join(jars, agent)}`, "-cp", `${directory}/conf:${jars}/*`,
   ]
 }

@@ -1,16 +1,14 @@
-// The generator's statements on two servers. A world is a keyspace of its own; its schema follows what the other server
-// accepts. What differs is named by COMPAT.md and counted, or it is a find: cut down to the few steps that show it.
-import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+// The generator's statements on two servers: ours is asked what a transcript of the other has (transcript.ts). What differs is
+// named by COMPAT.md and counted, or it is a find: cut down to the few steps that show it.
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 import { kindOf } from "../generator/campaign.ts"
-import type { Profile } from "../generator/choices.ts"
 import { shrink, stepText } from "../generator/shrink.ts"
-import { type Step, World, literally } from "../generator/world.ts"
-import { type Difference, nameOfDifference } from "./named-differences.ts"
-import { type Answered, Asked, questionsOf } from "./questions.ts"
-import { ServerBackEnd } from "./server-back-end.ts"
+import type { Step } from "../generator/world.ts"
+import { type Difference, isNotApplied } from "./difference.ts"
+import { isRefusedByCassandraAlone, nameOfDifference } from "./named-differences.ts"
+import { type Answered, Asked, type Question, refusalOf } from "./questions.ts"
+import { type Entry, keptTranscript, transcriptOfSteps, transcriptOfWorld } from "./transcript.ts"
 
-const STEPS_PER_WORLD = 300
 const SHRINK_MS = 45_000
 /** Every SELECT, one after the other, where several nodes of ours are asked. */
 const PAGE_SIZES = [1, 2, 3, 5, 100]
@@ -24,9 +22,11 @@ export interface DifferentialOptions {
   /** Of ours: with several every SELECT is asked in pages of every size. */
   readonly nodes: number
   readonly shrinks: boolean
+  /** Where transcripts are kept; null: nowhere. */
+  readonly directory: string | null
   readonly onFind?: (find: Find) => void
   /** Gets each world's questions with the other server's answers, up to the first that differs without a name. */
-  readonly onWorld?: (seed: number, answers: readonly Answered[]) => void
+  readonly onWorld?: (seed: number, transcript: readonly Entry[]) => void
 }
 
 export interface Find {
@@ -37,175 +37,130 @@ export interface Find {
 }
 
 export interface Tally {
+  /** Compared, without the looks at tables. */
   statements: number
+  /** Statements that were not asked of us. */
+  leftOut: number
   worlds: number
+  /** Worlds that ended early, because the servers held different things. */
+  parted: number
   /** By the name in COMPAT.md. */
   readonly named: Map<string, number>
   /** By kind. */
   readonly found: Map<string, number>
 }
 
-/** The first half of the worlds has times of cells, the second conditions: see Profile. */
-export function profileOf(seed: number): Profile {
-  return { isComparable: true, hasConditions: seed % 2 === 0, hasWriteTimes: seed % 2 === 1 }
+/** A step as both have answered it. */
+export interface Compared {
+  readonly entry: Entry
+  readonly differences: readonly Difference[]
 }
 
 export async function compareServers(options: DifferentialOptions): Promise<Tally> {
-  const tally: Tally = { statements: 0, worlds: 0, named: new Map(), found: new Map() }
+  const { address, directory } = options
+  const tally: Tally = { statements: 0, leftOut: 0, worlds: 0, parted: 0, named: new Map(), found: new Map() }
   for (let seed = options.seed; tally.statements < options.statements; seed++) {
-    const finds = await runWorld(seed, options, tally)
+    const transcript = await (directory === null ? transcriptOfWorld(seed, address) : keptTranscript(seed, address, directory))
+    const compared = await compareWith(transcript, seed, options.nodes)
     tally.worlds++
-    for (const find of finds) {
-      const steps = options.shrinks ? await shrunk(find, options) : find.steps.slice(-1)
-      options.onFind?.({ ...find, steps })
-    }
+    if (compared.length < transcript.length) tally.parted++
+    for (const find of counted(compared, seed, tally)) options.onFind?.({ ...find, steps: options.shrinks ? await shrunk(find, options) : find.steps.slice(-1) })
+    const end = compared.findIndex(({ differences }) => differences.some(isUnnamed))
+    options.onWorld?.(seed, transcript.slice(0, end === -1 ? compared.length : end))
   }
   return tally
 }
 
-/** Both servers with an empty keyspace. */
-class Pair {
-  readonly #ours: Asked
-  readonly #backEnd: SimulatedBackEnd
-  readonly #theirs: Asked
-  readonly #end: () => void
-  readonly #options: DifferentialOptions
-  readonly #hasWriteTimes: boolean
-  readonly answers: Answered[] = []
-  #nowSeconds = Math.floor(Date.now() / 1000)
-  #count = 0
-
-  private constructor(backEnd: SimulatedBackEnd, ours: Asked, theirs: Asked, end: () => void, options: DifferentialOptions, hasWriteTimes: boolean) {
-    this.#backEnd = backEnd
-    this.#ours = ours
-    this.#theirs = theirs
-    this.#end = end
-    this.#options = options
-    this.#hasWriteTimes = hasWriteTimes
-  }
-
-  static async start(seed: number, options: DifferentialOptions): Promise<Pair> {
-    const server = await ServerBackEnd.start(options.address)
-    const backEnd = await SimulatedBackEnd.start({ seed, nodes: options.nodes, replicationFactor: options.nodes, flushAfterWrites: false, onError: (line) => console.log(`logged: ${line}`) })
-    const ours = new Asked(backEnd)
-    const theirs = new Asked(server)
-    await ours.begin()
-    await theirs.begin()
-    return new Pair(backEnd, ours, theirs, () => server.end(), options, profileOf(seed).hasWriteTimes)
-  }
-
-  end(): void {
-    this.#end()
-  }
-
-  /** What differs, and whether the other server has accepted all of it. */
-  async run(step: Step): Promise<{ readonly differences: readonly Difference[]; readonly isAccepted: boolean; readonly questions: number }> {
-    if (step.kind === "flush") await this.#ours.flush()
-    if (step.kind === "sleep") this.#nowSeconds += Math.ceil(step.ms / 1000)
-    const questions = questionsOf(step, this.#count, this.#nowSeconds, this.#hasWriteTimes)
-    this.#count += questions.length
+/** Asks a new cluster of ours, up to the step after which the servers hold different things. */
+export async function compareWith(transcript: readonly Entry[], seed: number, nodes: number): Promise<Compared[]> {
+  const backEnd = await SimulatedBackEnd.start({ seed, nodes, replicationFactor: nodes, flushAfterWrites: false, onError: (line) => console.log(`logged (seed ${seed}): ${line}`) })
+  const asked = new Asked(backEnd)
+  await asked.begin()
+  const history: Answered[] = []
+  const differing = async (answers: readonly Answered[]): Promise<Difference[]> => {
     const differences: Difference[] = []
-    let isAccepted = true
-    for (const question of questions) {
-      const statement = question.requests.map(({ text }) => text).join(";\n")
-      const theirs = await this.#theirs.ask(question)
-      this.answers.push({ question, theirs })
-      if (isRefused(theirs)) isAccepted = false
+    for (const { question, theirs } of answers) {
+      if (isLeftOut({ question, theirs })) continue
       // Simulated time stands still otherwise, and the order of writes is that of their times.
-      await this.#backEnd.sleep(1)
-      for (const pageSize of this.#pageSizes(question)) {
-        const ours = (await this.#ours.ask(question, pageSize)).map((line) => line.replace(`''replication_factor'': ''${this.#options.nodes}''`, "''replication_factor'': ''1''"))
+      await backEnd.sleep(1)
+      for (const pageSize of pageSizesOf(question, nodes)) {
+        const ours = (await asked.ask(question, pageSize)).map((line) => line.replace(`''replication_factor'': ''${nodes}''`, "''replication_factor'': ''1''"))
         if (ours.join("\n") === theirs.join("\n")) continue
-        differences.push({ statement, ours, theirs })
+        differences.push({ statement: question.requests.map(({ text }) => text).join(";\n"), question, ours, theirs, history: [...history] })
         break
       }
+      if (differences.some(isOneSided)) break
+      history.push({ question, theirs })
     }
-    return { differences, isAccepted, questions: questions.length }
+    return differences
   }
-
-  #pageSizes({ requests: [request] }: Answered["question"]): readonly (number | null)[] {
-    const isPaged = this.#options.nodes > 1 && request?.text.startsWith("SELECT") === true && !/ORDER BY/.test(request.text)
-    return isPaged ? PAGE_SIZES : [null]
+  const compared: Compared[] = []
+  for (const entry of transcript) {
+    if (entry.step.kind === "flush") await asked.flush()
+    const differences = await differing(entry.answers)
+    const after = differences.some(isOneSided) ? [] : await differing(entry.looks)
+    compared.push({ entry, differences: [...differences, ...after.map((each) => ({ ...each, statement: `${each.statement} after ${stepText(entry.step)}` }))] })
+    if (differences.some(isOneSided) || after.length > 0) break
   }
+  return compared
 }
 
-async function runWorld(seed: number, options: DifferentialOptions, tally: Tally): Promise<Find[]> {
-  const world = new World(new SimulatedRandom(seed), profileOf(seed))
-  const pair = await Pair.start(seed, options)
-  const steps: Step[] = []
+/** One has refused a change that the other has made: tables that differ afterwards are no news. */
+function isOneSided({ statement, ours, theirs }: Difference): boolean {
+  const isMade = (lines: readonly string[]): boolean => !isRefused(lines) && !isNotApplied(lines)
+  return !/^(SELECT|DESCRIBE)/.test(statement) && isMade(ours) !== isMade(theirs)
+}
+
+/** A write that only we might make would end its world. And a read that has taken Cassandra too long has no answer to compare with. */
+function isLeftOut({ question, theirs }: Answered): boolean {
+  if (refusalOf(theirs).startsWith("error readTimeout")) return true
+  return /^(INSERT|UPDATE|DELETE|BEGIN)/.test(question.requests[0]?.text ?? "") && isRefusedByCassandraAlone(theirs)
+}
+
+function pageSizesOf({ requests: [request] }: Question, nodes: number): readonly (number | null)[] {
+  return nodes > 1 && request?.text.startsWith("SELECT") === true && !/ORDER BY/.test(request.text) ? PAGE_SIZES : [null]
+}
+
+/** Gives the first of each new kind. */
+function counted(compared: readonly Compared[], seed: number, tally: Tally): Find[] {
   const finds: Find[] = []
-  try {
-    let alike = 0
-    for (let count = 0; count < STEPS_PER_WORLD && tally.statements < options.statements; count++) {
-      const { step, accepted } = world.next()
-      steps.push(step)
-      const { differences, isAccepted, questions } = await pair.run(step)
-      tally.statements += questions
-      if (isAccepted) accepted()
-      // What a write has done is looked at right after it: later nobody could tell which of them it was.
-      const written = isAccepted ? tablesWrittenBy(step) : []
-      const after: Difference[] = []
-      for (const table of written) {
-        const request = literally([`SELECT * FROM ${table}`])
-        steps.push({ kind: "ask", request, literal: null })
-        after.push(...(await pair.run(steps.at(-1) as Step)).differences.map((difference) => ({ ...difference, statement: `${difference.statement} after ${stepText(step)}` })))
-      }
-      const all = [...differences, ...after]
-      for (const difference of all) finds.push(...counted(difference, seed, steps, tally))
-      if (finds.length === 0 && all.every((difference) => nameOfDifference(difference) !== null)) alike = pair.answers.length
-      // From here on they hold different things.
-      if (after.length > 0 || differences.some(({ ours, theirs }) => isRefused(ours) !== isRefused(theirs) && !/^(SELECT|DESCRIBE|the same)/.test(stepText(step)))) break
+  compared.forEach(({ entry, differences }, index) => {
+    for (const answer of entry.answers) tally[isLeftOut(answer) ? "leftOut" : "statements"]++
+    for (const difference of differences) {
+      const name = nameOfDifference(difference)
+      const kind = name ?? kindOfDifference(difference)
+      const counts = name === null ? tally.found : tally.named
+      if (name === null && !counts.has(kind)) finds.push({ seed, kind, difference, steps: compared.slice(0, index + 1).map((each) => each.entry.step) })
+      counts.set(kind, (counts.get(kind) ?? 0) + 1)
     }
-    options.onWorld?.(seed, pair.answers.slice(0, alike))
-  } finally {
-    pair.end()
-  }
+  })
   return finds
 }
 
-function counted(difference: Difference, seed: number, steps: readonly Step[], tally: Tally): Find[] {
-  const name = nameOfDifference(difference)
-  const kind = kindOfDifference(difference)
-  const counts = name === null ? tally.found : tally.named
-  const isNew = name === null && !tally.found.has(kind)
-  counts.set(name ?? kind, (counts.get(name ?? kind) ?? 0) + 1)
-  return isNew ? [{ seed, kind, difference, steps: [...steps] }] : []
-}
-
-function tablesWrittenBy(step: Step): string[] {
-  const text = stepText(step)
-  return /^(INSERT|UPDATE|DELETE|BEGIN|BATCH)/.test(text) ? [...new Set([...text.matchAll(/(?:INSERT INTO|UPDATE|FROM) (t\d+)\b/g)].map((match) => match[1] as string))] : []
-}
-
 /** The fewest steps that still show a difference of the kind. */
-async function shrunk(find: Find, options: DifferentialOptions): Promise<readonly Step[]> {
+function shrunk({ seed, kind, steps }: Find, { address, nodes }: DifferentialOptions): Promise<readonly Step[]> {
   const deadlineMs = performance.now() + SHRINK_MS
-  const replay = async (steps: readonly Step[]): Promise<string | null> => {
+  const replay = async (some: readonly Step[]): Promise<string | null> => {
     if (performance.now() > deadlineMs) return null
-    const pair = await Pair.start(find.seed, options)
-    try {
-      for (const step of steps) {
-        const { differences } = await pair.run(step)
-        const unnamed = differences.find((difference) => nameOfDifference(difference) === null)
-        if (unnamed !== undefined) return kindOfDifference(unnamed)
-      }
-      return null
-    } finally {
-      pair.end()
-    }
+    const compared = await compareWith(await transcriptOfSteps(seed, address, some), seed, nodes)
+    return compared.some(({ differences }) => differences.some((each) => isUnnamed(each) && kindOfDifference(each) === kind)) ? kind : null
   }
-  return shrink(find.steps, replay, find.kind)
+  return shrink(steps, replay, kind)
+}
+
+function isUnnamed(difference: Difference): boolean {
+  return nameOfDifference(difference) === null
 }
 
 function isRefused(lines: readonly string[]): boolean {
-  return lines.some((line) => line.startsWith("error "))
+  return refusalOf(lines) !== ""
 }
 
 /** Which statement, and what is different about its answers, without names and values. */
 export function kindOfDifference({ statement, ours, theirs }: Difference): string {
   const production = / after (\w+(?: \w+)?)/.exec(statement)?.[0] ?? /^\w+(?: \w+)?/.exec(statement)?.[0] ?? ""
   const word = production.startsWith("SELECT") || production.startsWith("UPDATE") ? production.split(" ")[0] : production
-  const refusal = (lines: readonly string[]): string => kindOf(lines.find((line) => line.startsWith("error ")) ?? "")
+  const refusal = (lines: readonly string[]): string => kindOf(refusalOf(lines))
   if (isRefused(ours) || isRefused(theirs)) return `${word}: ours ${refusal(ours) || "accepted"}; theirs ${refusal(theirs) || "accepted"}`
   const at = Math.max(0, Array.from({ length: Math.max(ours.length, theirs.length) }, (_, index) => index).findIndex((index) => ours[index] !== theirs[index]))
   const warnings = theirs.findIndex((line) => !line.startsWith("warning: "))

@@ -1,32 +1,213 @@
 // Differences on purpose, as far as the generator meets them: each name is one of COMPAT.md's, and its rule knows the
 // difference by what both servers say. A rule is as narrow as its name: whatever else differs fails the run.
-export interface Difference {
-  readonly statement: string
-  readonly ours: readonly string[]
-  readonly theirs: readonly string[]
-}
+import { type CellTest, type Difference, NAME, cellsOf, columnsWith, differsOnlyIn, isNotApplied, schemaText } from "./difference.ts"
+import { refusalOf } from "./questions.ts"
 
 type Rule = (difference: Difference) => boolean
 
-const refusal = (lines: readonly string[]): string => lines.find((line) => line.startsWith("error ")) ?? ""
-
+const JAVA_EXCEPTION = /^error (server: java\.|functionFailure: org\.apache\.cassandra\.)/
+const UNRESOLVED_CALL = /^error invalid: (Ambiguous call to function |Cannot infer type of argument f\d+\()/
+const FROZEN_ARGUMENT = /^error invalid: Type error: (\(frozen<.* of function ks\.f\d+ of type |.* argument 1 of function system\.mask_replace of type (frozen<)?(list<|set<|map<|u\d))/s
 const REFUSED_DESCENDING =
-  /^error invalid: (Invalid call to function system\.cast_as_\w+, none|\S+ cannot be cast to |Cannot use CONTAINS on non-collection column |Function system\.\w+ requires a .* argument, but found argument |Type error: .* cannot be passed as argument \d+ of function system\.token )/
+  /^error invalid: (Invalid call to function system\.(cast_as_\w+|_negate), none|.+ cannot be cast to |the '.' operation is not supported between .*[crCR]\d[^,]*[[.]|Cannot infer type for term [[({]+[crCR]\d[^,]*[[.]|Cannot use CONTAINS (KEY on non-map|on non-collection) column |Function system\.\w+ requires an? .*argument.*, but found argument |Type error: .* cannot be passed as argument \d+ of function system\.token )/s
+/** The beginning of a type, up to any of its parts. */
+const WITHIN_TYPE = String.raw`(?:[a-z]+[<>,][<>,\d ]*)*`
+const STATIC = String.raw`(?:\w+[<>,][<>,\d ]*)*\w* ?\bstatic`
+const TIME_OF_ELEMENT = /\b(writetime|ttl)\([^()[]+\[/
+/** What the generator gets wrong, mostly by values. */
+const WRONG_VALUES = [
+  /The floor function starting time/, /The floor .*cannot be computed for the \S+/, /Negative durations are not supported by the floor/, /For time values, the floor/, /The padding argument .*/s,
+  /Invalid null value in condition for column .*/, /Unsupported null value for column .*/, /Key may not be empty/, /Key length of /, /Unable to make \w+ from/, /the operation '.*' failed/, /of number zero or less/,
+  /Attempted to \w+ an element (on|from) a list which is null/, /Error decoding JSON value for [^:]*/, /Invalid null element in/,
+  /Durations are not allowed inside sets/, /when selecting only static columns/,
+]
 
-export const NAMED_DIFFERENCES: Readonly<Record<string, Rule>> = {
-  // A replica that fails has met one as well.
-  "java-exceptions": ({ theirs }) => /^error (server: java\.|readFailure: |writeFailure: |functionFailure: org\.apache\.cassandra\.)/.test(refusal(theirs)),
-  "descending-columns": ({ ours, theirs }) => !refusal(ours) && REFUSED_DESCENDING.test(refusal(theirs)),
-  "syntax-wording": ({ ours, theirs }) => [ours, theirs].every((lines) => refusal(lines).startsWith("error syntax: line ")),
-  "function-signatures": ({ ours, theirs }) => refusal(theirs).startsWith("error invalid: Ambiguous call to function ") && !refusal(ours).startsWith("error syntax"),
-  "mask-timeuuid": ({ ours, theirs }) => !refusal(ours) && theirs.some((line) => line.includes("db.marshal.LegacyTimeUUIDType'")),
+/** Of single cells: an answer may have several kinds of them. */
+const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>> = {
+  "mask-timeuuid": () => (_ours, _theirs, heading) => heading.includes("db.marshal.LegacyTimeUUIDType'"),
   // Cassandra's bytes have a length of -1 in them.
-  "unreadable-values": ({ statement, ours, theirs }) => /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(refusal(ours)) && !refusal(theirs),
-  "vector-warnings": ({ ours, theirs }) => theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true && theirs.slice(-ours.length).join("\n") === ours.join("\n"),
-  "null-in-literals": ({ ours, theirs }) => ours.length === theirs.length && theirs.every((line, index) => line === ours[index] || /0x[0-9a-f]*ffffffff[0-9a-f]* \(no (list|set)</.test(line)),
+  "null-in-literals": ({ statement }) => (_, theirs) => /^SELECT(.*[ (]| )[[{]/s.test(statement) && /0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs),
+  "nan-bits": () => (ours, theirs) => ours === theirs.replaceAll(/0xff(c00000|f8000000000000)\b/g, "0x7f$1"),
+  "overlapping-slices": ({ statement }) => (ours, theirs, heading) =>
+    new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && / (map|set)</.test(heading)
+      && (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
+  "exact-sums": ({ statement }) => (ours, theirs, heading) => /(sum|avg)\(/.test(/^a\d /.test(heading) ? statement : heading) && isRoundedOtherwise(ours, theirs, heading),
+  "element-times": ({ statement }) => (_ours, _theirs, heading) => TIME_OF_ELEMENT.test(statement) && /<list<(big)?int>/.test(heading),
 }
 
-/** Null: nothing on purpose. */
+const RULES: Readonly<Record<string, Rule>> = {
+  // A replica that fails has met one as well.
+  "java-exceptions": ({ theirs }) => JAVA_EXCEPTION.test(refusalOf(theirs)) || /^error (read|write)Failure: /.test(refusalOf(theirs)),
+  "descending-columns": (difference) => REFUSED_DESCENDING.test(refusalOf(difference.theirs)) && columnsWith(difference, "DESC").some((name) => difference.statement.includes(name)),
+  "syntax-wording": ({ ours, theirs }) => [ours, theirs].every((lines) => refusalOf(lines).startsWith("error syntax: line ")),
+  "function-signatures": ({ ours, theirs }) => UNRESOLVED_CALL.test(refusalOf(theirs)) && !refusalOf(ours).startsWith("error syntax"),
+  "frozen-arguments": ({ ours, theirs }) => FROZEN_ARGUMENT.test(refusalOf(theirs)) && !refusalOf(ours).includes("Type error"),
+  "unreadable-values": ({ statement, ours }) => /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(refusalOf(ours)),
+  "vector-warnings": ({ ours, theirs }) => theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true && theirs.slice(-ours.length).join("\n") === ours.join("\n"),
+  "far-decimals": ({ ours, theirs }) =>
+    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) || refusalOf(theirs).endsWith(" failed: BigInteger would overflow supported range"),
+  "first-mistake": isAnotherMistake,
+  "element-times": isTimeOfElement,
+  "condition-order": ({ statement, ours, theirs }) =>
+    / IF .* (AND|IF) /s.test(statement) && [ours, theirs].some(isEmptyComparison) && [ours, theirs].every((lines) => isEmptyComparison(lines) || isNotApplied(lines)),
+  "map-conditions": isConditionOnMap,
+  "lwt-static-row": isRowBesideStatics,
+  "statics-beside-maps": ({ statement, ours }) => refusalOf(ours).endsWith("when selecting only static columns") && /\)[[({]*\{.*: .* FROM /s.test(statement),
+  "view-long-keys": ({ ours }) => /Key length of \d+ is longer than maximum of 65535 in materialized view/.test(refusalOf(ours)),
+  "json-order": (difference) => /^SELECT JSON .* IN .* ORDER BY /s.test(difference.statement) && isOtherOrder(difference),
+  "sai-filters": isFilterBesideIndex,
+  "equal-clusterings": isTokenOfKeyForm,
+  "readded-under-views": (difference) => isOfReaddedColumn(difference, String.raw`(?=.*TABLE \1 ADD \2 )`, / FROM (t\d+) /g),
+  "readded-after-compaction": (difference) => isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
+  "lists-beside-conditions": ({ statement, ours, theirs }) => / IF /.test(statement) && statement.includes(";") && ours.at(-1) === "true" && refusalOf(theirs).endsWith(" a list which is null"),
+  "equal-in-indexes": isSearchForDecimal,
+  "nan-bits": isPartitionOfNaN,
+  "static-contains": isAfterRemovalFromStatic,
+  "pages-of-rows": isPageOfGroupsOfRows,
+  "types-in-vectors": isOfAlteredTypeInVector,
+}
+
+export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CELL_RULES })
+
+/** Null: nothing on purpose, as no error of our server is. */
 export function nameOfDifference(difference: Difference): string | null {
-  return Object.entries(NAMED_DIFFERENCES).find(([, rule]) => rule(difference))?.[0] ?? null
+  if (/^error (?!invalid|syntax|functionFailure)/.test(refusalOf(difference.ours))) return null
+  return Object.entries(RULES).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
+}
+
+/** That of the last cell, when all that differ have one. */
+function nameOfCells(difference: Difference): string | null {
+  let name: string | null = null
+  const isNamed: CellTest = (...cell) => {
+    name = Object.entries(CELL_RULES).find(([, rule]) => rule(difference)(...cell))?.[0] ?? null
+    return name !== null
+  }
+  return differsOnlyIn(difference, isNamed) ? name : null
+}
+
+/** Refusals that have a name whatever we answer. */
+export function isRefusedByCassandraAlone(theirs: readonly string[]): boolean {
+  return [JAVA_EXCEPTION, UNRESOLVED_CALL, FROZEN_ARGUMENT].some((pattern) => pattern.test(refusalOf(theirs)))
+}
+
+/** Not one mistake in other words. */
+function isAnotherMistake({ ours, theirs }: Difference): boolean {
+  const [mine, other] = [ours, theirs].map((lines) => WRONG_VALUES.map((pattern) => pattern.exec(refusalOf(lines))?.[0]).find((found) => found !== undefined))
+  return mine !== undefined && other !== undefined && mine !== other
+}
+
+function isTimeOfElement(difference: Difference): boolean {
+  if (!TIME_OF_ELEMENT.test(difference.statement)) return false
+  return /operation is not supported between .*(writetime|ttl)\(|function system\.(_negate|cast_as_\w+), none of/s.test(refusalOf(difference.theirs))
+}
+
+function isEmptyComparison(lines: readonly string[]): boolean {
+  return refusalOf(lines).startsWith("error invalid: Invalid comparison with an empty ")
+}
+
+function isConditionOnMap(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
+  const maps = columnsWith(difference, "(?:frozen<)?map<")
+  return !refusalOf(ours) && isNotApplied(ours) !== isNotApplied(theirs) && maps.some((name) => statement.includes(` IF ${name}[`) || statement.includes(` AND ${name}[`))
+}
+
+/** Cassandra shows a row of which it has read no regular column; we show none, or the static row alone. */
+function isRowBesideStatics(difference: Difference): boolean {
+  const { ours, theirs } = difference
+  if (!isNotApplied(ours) || !isNotApplied(theirs) || theirs.length !== 2) return false
+  const headings = cellsOf(theirs[0])
+  const statics = columnsWith(difference, STATIC).map(unquoted)
+  if (!headings.some((heading) => statics.some((name) => heading.startsWith(`${name} `)))) return false
+  if (ours[1] === "false") return cellsOf(theirs[1]).every((cell, at) => cell === "null" || /^(\[|[kcr]\d)/i.test(headings[at] ?? ""))
+  return differsOnlyIn(difference, (mine, _theirs, heading) => mine === "null" && /^[cr]\d/i.test(heading))
+}
+
+function isAnsweredByBoth({ ours, theirs }: Difference): boolean {
+  return !refusalOf(ours) && !refusalOf(theirs) && ours[0] === theirs[0]
+}
+
+/** The same rows, unless a LIMIT has chosen among them. */
+function isOtherOrder(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
+  return isAnsweredByBoth(difference) && ours.length === theirs.length && (/(?<!PARTITION) LIMIT /.test(statement) || ours.toSorted().join("\n") === theirs.toSorted().join("\n"))
+}
+
+/** Columns with a storage-attached index that the statement restricts. */
+function searchedColumns(difference: Difference): string[] {
+  const where = difference.statement.split(" WHERE ")[1] ?? ""
+  const indexed = [...schemaText(difference).matchAll(/\(([^()]+)\)+ USING 'sai'/g)].map(([, name]) => name as string)
+  return indexed.filter((name) => where.match(new RegExp(NAME, "g"))?.includes(name) === true)
+}
+
+function isFilterBesideIndex(difference: Difference): boolean {
+  const has = (types: string, operators: string): boolean => columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
+  if (refusalOf(difference.theirs).startsWith("error invalid: Use of ANN OF ")) return !difference.statement.includes(" ANN OF ")
+  return isAnsweredByBoth(difference) && difference.statement.endsWith(" ALLOW FILTERING") && searchedColumns(difference).length > 0 && (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
+}
+
+/** A view whose partition key has a clustering column of its table, of a type whose equal values can have other bytes. */
+function isTokenOfKeyForm(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
+  const key = new RegExp(String.raw`VIEW ${/ FROM (w\d+)/.exec(statement)?.[1]} AS .* PRIMARY KEY \(\((.*?)\)`).exec(schemaText(difference))?.[1]?.split(", ") ?? []
+  const hasForms = columnsWith(difference, String.raw`${WITHIN_TYPE}(?:decimal|tuple|u\d)`).some((name) => /^"?[cr]/i.test(name) && key.includes(name))
+  // Columns beside an aggregate are those of the first row.
+  const isOneGroup = ours.length <= 3 && ours.length === theirs.length && /\b(count|min|max|sum|avg)\(/i.test(statement)
+  return hasForms && isAnsweredByBoth(difference) && (statement.includes("token(") || isOneGroup || isOtherOrder(difference))
+}
+
+/** `behind`: what follows its DROP in the schema. `tables`: finds those that count. */
+function isOfReaddedColumn(difference: Difference, behind: string, tables: RegExp): boolean {
+  const schema = schemaText(difference)
+  const counted = new Set([...schema.matchAll(tables)].map(([, table]) => table))
+  const readded = [...schema.matchAll(new RegExp(String.raw`TABLE (t\d+) DROP (${NAME})${behind}`, "gs"))]
+  return isAnsweredByBoth(difference) && readded.some(([, table, name = ""]) => counted.has(table) && concerns(difference, name))
+}
+
+function unquoted(name: string): string {
+  return name.replaceAll(/"("?)/g, "$1")
+}
+
+/** Decimals of one scale by less than a half (Cassandra rounds at the scale that it has seen so far), floating numbers by their last bits. */
+function isRoundedOtherwise(ours: string, theirs: string, heading: string): boolean {
+  const distance = Math.abs(Number(ours) - Number(theirs))
+  if (heading.endsWith(" decimal")) return distance > 0 && distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
+  return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
+}
+
+function isSearchForDecimal(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
+  const isSearched = (name: string): boolean => new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) && new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(statement)
+  return isAnsweredByBoth(difference) && ours.length > theirs.length && columnsWith(difference, `${WITHIN_TYPE}decimal`).some(isSearched)
+}
+
+/** Other bytes have another token. */
+function isPartitionOfNaN(difference: Difference): boolean {
+  const { ours, theirs } = difference
+  const at = cellsOf(theirs[0]).findIndex((heading) => /^[kr]\d+( x|"q)? (float|double)$/i.test(heading))
+  const others = (lines: readonly string[]): string => lines.filter((line) => cellsOf(line)[at] !== "NaN").join("\n")
+  return others(ours) === others(theirs)
+}
+
+function isAfterRemovalFromStatic(difference: Difference): boolean {
+  const { statement, history } = difference
+  const isRemovedFrom = (name: string): boolean =>
+    history.some(({ question }) => question.requests.some(({ text }) => /^(UPDATE|BEGIN)/.test(text) && (text.includes(`= ${name} - `) || text.includes(` ${name}[`))))
+  return statement.startsWith("SELECT") && isAnsweredByBoth(difference) && columnsWith(difference, STATIC).some((name) => statement.includes(` ${name} CONTAINS `) && isRemovedFrom(name))
+}
+
+function isOfAlteredTypeInVector(difference: Difference): boolean {
+  const altered = [...schemaText(difference).matchAll(/ALTER TYPE (u\d+) /g)]
+  return altered.some(([, type]) => columnsWith(difference, String.raw`${WITHIN_TYPE}vector<${WITHIN_TYPE}${type}\b`).some((name) => concerns(difference, name)))
+}
+
+/** The statement or its answer has the column. */
+function concerns({ statement, theirs }: Difference, name: string): boolean {
+  return new RegExp(String.raw`\b${/\w+/.exec(name)?.[0]}\b`).test([statement, ...theirs.slice(0, 2)].join(" "))
+}
+
+function isPageOfGroupsOfRows(difference: Difference): boolean {
+  const { statement, question, ours, theirs } = difference
+  const table = / FROM (\w+) WHERE .* IN .* GROUP BY /s.exec(statement)?.[1]
+  const hasNoClustering = new RegExp(String.raw`(TABLE|VIEW) ${table} .*PRIMARY KEY \(\([^)]*\)\)`).test(schemaText(difference))
+  return hasNoClustering && question.requests[0]?.pageSize !== 0 && theirs.length < ours.length && theirs.every((line) => ours.includes(line))
 }

@@ -27,6 +27,9 @@ export interface Answered {
 }
 
 const MAX_PAGES = 3000
+/** After so many pages of its own size a question asks for all the rest in one. */
+const SMALL_PAGES = 3
+const LARGE_PAGE_SIZE = 5000
 const FIRST_TIMESTAMP = 1_700_000_000_000_000
 
 /** The requests of a step, as questions at the time that has come. `count`: of the questions before it. */
@@ -34,6 +37,11 @@ export function questionsOf(step: Step, count: number, nowSeconds: number, hasWr
   return requestsOf(step).map((requests, index) => ({
     requests, batchType: step.kind === "batch" ? step.type : null, nowSeconds, timestampMicros: hasWriteTimes ? FIRST_TIMESTAMP + 1000 * (count + index) : null,
   }))
+}
+
+/** The line of an answer that refuses; empty: it was accepted. */
+export function refusalOf(lines: readonly string[]): string {
+  return lines.find((line) => line.startsWith("error ")) ?? ""
 }
 
 function requestsOf(step: Step): (readonly Request[])[] {
@@ -75,7 +83,7 @@ export class Asked {
     const { nodes, replicationFactor } = this.#backEnd
     for (let node = 1; node <= nodes; node++) {
       const client = await this.#backEnd.client(node)
-      if (node === 1) await this.#backEnd.wait(client.query(createKeyspace(replicationFactor).text, {}))
+      if (node === 1) await this.#backEnd.wait(client.query(`${createKeyspace(replicationFactor).text} AND durable_writes = false`, {}))
       await this.#backEnd.wait(client.query(USE_KEYSPACE.text, {}))
     }
   }
@@ -84,23 +92,25 @@ export class Asked {
     await this.#backEnd.faults?.flush()
   }
 
-  /** The lines of golden files, those that mean the same alike; all pages as one. `pageSize`: instead of the question's own. */
+  /** The lines of golden files, those that mean the same alike; all pages as one. `pageSize`: of all pages, instead of the question's own. */
   async ask(question: Question, pageSize: number | null = null): Promise<readonly string[]> {
     const { requests, batchType } = question
     const node = 1 + (this.#turn++ % this.#backEnd.nodes)
     const client = await this.#backEnd.client(node)
     if (batchType !== null) return comparable(await this.#batch(node, client, question))
     const request = requests[0] as Request
-    return comparable(await this.#pages(node, client, question, { ...request, pageSize: pageSize ?? request.pageSize }))
+    // Cassandra begins anew when a page has become larger than the LIMIT.
+    const hasLimit = /(?<!PARTITION) LIMIT /.test(request.text)
+    return comparable(await this.#pages(node, client, question, { ...request, pageSize: pageSize ?? request.pageSize }, pageSize === null && !hasLimit ? SMALL_PAGES : MAX_PAGES))
   }
 
-  async #pages(node: number, client: CqlClient, question: Question, request: Request): Promise<string[]> {
+  async #pages(node: number, client: CqlClient, question: Question, request: Request, smallPages: number): Promise<string[]> {
     const lines: string[] = []
     let pagingState: Buffer | null = null
     for (let page = 0; page < MAX_PAGES; page++) {
-      const answer = await this.#one(node, client, question, request, pagingState)
+      const answer = await this.#one(node, client, question, page < smallPages ? request : { ...request, pageSize: LARGE_PAGE_SIZE }, pagingState)
       // Cassandra cannot go on with some of its own paging states, such as those of groups.
-      if (answer.kind === "error" && page > 0 && /Invalid value for the paging state/.test(answer.lines.at(-1) ?? "")) return this.#pages(node, client, question, { ...request, pageSize: 0 })
+      if (answer.kind === "error" && page > 0 && /Invalid value for the paging state/.test(answer.lines.at(-1) ?? "")) return this.#pages(node, client, question, { ...request, pageSize: 0 }, smallPages)
       if (answer.kind === "error" && page > 0) return [...answer.lines]
       lines.push(...(page === 0 ? answer.lines : answer.lines.filter((line) => !line.startsWith("warning: ")).slice(1)))
       pagingState = answer.pagingState

@@ -1,15 +1,14 @@
 // Generated statements of every kind answer as a real Cassandra has answered them (recording.ts).
 import { readFileSync } from "node:fs"
 import { expect, test } from "vitest"
-import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
-import { NAMED_DIFFERENCES, nameOfDifference } from "./named-differences.ts"
-import { Asked } from "./questions.ts"
+import { compareWith } from "./differential.ts"
+import { NAMES, nameOfDifference } from "./named-differences.ts"
 import { readRecording } from "./recording.ts"
 
 const worlds = readRecording()
 
 test("the recording has statements of every kind", () => {
-  const texts = worlds.flatMap(({ answers }) => answers.flatMap(({ question }) => question.requests.map(({ text }) => text)))
+  const texts = worlds.flatMap(({ transcript }) => transcript).flatMap(({ answers }) => answers.flatMap(({ question }) => question.requests.map(({ text }) => text)))
   expect(texts.length).toBeGreaterThan(1000)
   for (const word of ["CREATE TABLE", "CREATE INDEX", "CREATE MATERIALIZED VIEW", "ALTER TABLE", "INSERT INTO", "UPDATE", "DELETE", "BEGIN", "SELECT JSON", "SELECT DISTINCT", "GROUP BY", "ALLOW FILTERING", " IF "]) {
     expect(texts.some((text) => text.includes(word)), word).toBe(true)
@@ -18,20 +17,15 @@ test("the recording has statements of every kind", () => {
 
 test("differences that the comparison knows by name are listed in COMPAT.md", () => {
   const listed = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
-  expect(Object.keys(NAMED_DIFFERENCES).filter((name) => !listed.includes(`\n| \`${name}\` |`))).toEqual([])
+  expect(NAMES.filter((name) => !listed.includes(`\n| \`${name}\` |`))).toEqual([])
 })
 
 test("answers are those that Cassandra gave", async () => {
-  for (const { seed, answers } of worlds) {
-    const backEnd = await SimulatedBackEnd.start({ seed, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
-    const ours = new Asked(backEnd)
-    await ours.begin()
-    for (const { question, theirs } of answers) {
-      await backEnd.sleep(1)
-      const lines = await ours.ask(question)
-      const statement = question.requests.map(({ text }) => text).join(";\n")
-      if (lines.join("\n") === theirs.join("\n")) continue
-      if (nameOfDifference({ statement, ours: lines, theirs }) === null) expect(lines, `seed ${seed}: ${statement}`).toEqual(theirs)
+  for (const { seed, transcript } of worlds) {
+    const compared = await compareWith(transcript, seed, 1)
+    for (const difference of compared.flatMap(({ differences }) => differences)) {
+      if (nameOfDifference(difference) === null) expect(difference.ours, `seed ${seed}: ${difference.statement}`).toEqual(difference.theirs)
     }
+    expect(compared.length).toBe(transcript.length)
   }
 }, 60_000)

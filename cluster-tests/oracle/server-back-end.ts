@@ -7,8 +7,12 @@ import type { BackEnd } from "../cql/golden-run.ts"
 import { type SocketClient, connect } from "../../simulation/client/socket-client.ts"
 
 const SYSTEM = new Set(["system", "system_auth", "system_distributed", "system_schema", "system_traces", "system_views", "system_virtual_schema", "system_metrics"])
-const POLL_MS = 20
-const MAX_POLLS = 500
+const POLL_MS = 10
+const MAX_POLLS = 600
+
+export class NotBuiltError extends Error {
+  override readonly name = "NotBuiltError"
+}
 
 export class ServerBackEnd implements BackEnd {
   readonly nodes = 1
@@ -72,7 +76,7 @@ export class ServerBackEnd implements BackEnd {
       if (wanted.every((name) => built.has(name) || name.startsWith("'system'"))) return
       await sleep(POLL_MS)
     }
-    throw new Error("a view or an index is not built in time")
+    throw new NotBuiltError("a view or an index is not built in time")
   }
 
   end(): void {

@@ -227,7 +227,10 @@ export class FloatingSum extends Sum {
   }
   compute(): Uint8Array {
     if (this.#above > 0) return encodeFloating(this.#name, this.#below > 0 ? Number.NaN : Infinity)
-    return encodeFloating(this.#name, this.#below > 0 ? -Infinity : nearestDouble(this.#digits, this.#exponent) / this.divisor)
+    if (this.#below > 0) return encodeFloating(this.#name, -Infinity)
+    const sum = nearestDouble(this.#digits, this.#exponent)
+    // An average fits where its sum does not.
+    return encodeFloating(this.#name, Number.isFinite(sum) ? sum / this.divisor : nearestDouble(this.#digits / BigInt(this.divisor), this.#exponent))
   }
   override reset(): void {
     super.reset()
