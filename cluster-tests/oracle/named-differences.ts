@@ -64,6 +64,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   "nan-bits": isPartitionOfNaN,
   "static-contains": isAfterRemovalFromStatic,
   "pages-of-rows": isPageOfGroupsOfRows,
+  "static-index-pages": isFirstPageOfStaticIndex,
+  "second-vectors": (difference) =>
+    refusalOf(difference.ours).endsWith("only support ANN queries") && columnsWith(difference, "vector<").filter((name) => new RegExp(` ${name} [=<>]`).test(difference.statement)).length > 1,
   "types-in-vectors": isOfAlteredTypeInVector,
 }
 
@@ -174,10 +177,19 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
 }
 
+/** The statement looks a value of the column up, and it has an index. */
+function isSearched(difference: Difference, name: string): boolean {
+  return new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) && new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(difference.statement)
+}
+
 function isSearchForDecimal(difference: Difference): boolean {
-  const { statement, ours, theirs } = difference
-  const isSearched = (name: string): boolean => new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) && new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(statement)
-  return isAnsweredByBoth(difference) && ours.length > theirs.length && columnsWith(difference, `${WITHIN_TYPE}decimal`).some(isSearched)
+  return isAnsweredByBoth(difference) && difference.ours.length > difference.theirs.length && columnsWith(difference, `${WITHIN_TYPE}decimal`).some((name) => isSearched(difference, name))
+}
+
+function isFirstPageOfStaticIndex(difference: Difference): boolean {
+  const { question, ours, theirs } = difference
+  const isFirstPage = theirs.length > 1 && theirs.length - 1 === question.requests[0]?.pageSize && theirs.every((line, index) => line === ours[index])
+  return isFirstPage && columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
 }
 
 /** Other bytes have another token. */

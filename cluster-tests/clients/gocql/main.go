@@ -277,7 +277,8 @@ func nodeLost(session *gocql.Session, nodes *watched) {
 	var written, byLost atomic.Int64
 	var over atomic.Bool
 	var workers sync.WaitGroup
-	speculation := &gocql.SimpleSpeculativeExecution{NumAttempts: 2, TimeoutDelay: 200 * time.Millisecond}
+	// No more executions than nodes that live: one that finds no node left fails the request, while the others still wait.
+	speculation := &gocql.SimpleSpeculativeExecution{NumAttempts: 1, TimeoutDelay: 200 * time.Millisecond}
 	for worker := range 4 {
 		workers.Go(func() {
 			for n := 0; !over.Load(); n++ {
