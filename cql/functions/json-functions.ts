@@ -15,9 +15,11 @@ function toJson(name: string): Overload {
     if (argument === undefined || args.length !== 1) return null
     const { type } = argument
     if (type === null) throw new InvalidRequestError(`Cannot infer type of argument ${argument.text} in call to function system.${name}(any): use type casts to disambiguate`)
+    // Without bytes they are values without fields.
+    const hasFields = type.kind === "udt" || type.kind === "tuple"
     return {
       kind: "scalar", name, argumentTypes: [type], returnType: native("text"), deterministic: true,
-      execute: ([value = null]) => Buffer.from(jsonText(type, value === null || isNullOrEmpty(type, value) ? null : asBuffer(value))),
+      execute: ([value = null]) => Buffer.from(jsonText(type, value === null || (!hasFields && isNullOrEmpty(type, value)) ? null : asBuffer(value))),
     }
   }
 }
