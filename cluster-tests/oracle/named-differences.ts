@@ -64,7 +64,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "nan-bits": isPartitionOfNaN,
   "static-contains": isAfterRemovalFromStatic,
   "pages-of-rows": isPageOfGroupsOfRows,
-  "static-index-pages": isFirstPageOfStaticIndex,
+  "static-indexes": isPartOfPartitionByStaticIndex,
   "second-vectors": (difference) =>
     refusalOf(difference.ours).endsWith("only support ANN queries") && columnsWith(difference, "vector<").filter((name) => new RegExp(` ${name} [=<>]`).test(difference.statement)).length > 1,
   "types-in-vectors": isOfAlteredTypeInVector,
@@ -186,18 +186,20 @@ function isSearchForDecimal(difference: Difference): boolean {
   return isAnsweredByBoth(difference) && difference.ours.length > difference.theirs.length && columnsWith(difference, `${WITHIN_TYPE}decimal`).some((name) => isSearched(difference, name))
 }
 
-function isFirstPageOfStaticIndex(difference: Difference): boolean {
+function isPartOfPartitionByStaticIndex(difference: Difference): boolean {
   const { question, ours, theirs } = difference
   const isFirstPage = theirs.length > 1 && theirs.length - 1 === question.requests[0]?.pageSize && theirs.every((line, index) => line === ours[index])
-  return isFirstPage && columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
+  const where = difference.statement.split(" WHERE")[1] ?? ""
+  const isSlice = /[ (]"?k\d/i.test(where) && /[ (]"?c\d/i.test(where) && theirs.slice(1).every((line) => cellsOf(line).every((cell) => cell === "null" || cell === "0"))
+  return isAnsweredByBoth(difference) && (isFirstPage || isSlice) && columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
 }
 
 /** Other bytes have another token. */
 function isPartitionOfNaN(difference: Difference): boolean {
   const { ours, theirs } = difference
-  const at = cellsOf(theirs[0]).findIndex((heading) => /^[kr]\d+( x|"q)? (float|double)$/i.test(heading))
-  const others = (lines: readonly string[]): string => lines.filter((line) => cellsOf(line)[at] !== "NaN").join("\n")
-  return others(ours) === others(theirs)
+  const keys = columnsWith(difference, "float|double").filter((name) => /^"?[kr]/i.test(name))
+  const others = (lines: readonly string[]): string => lines.filter((line) => !cellsOf(line).includes("NaN")).join("\n")
+  return keys.some((name) => concerns(difference, name)) && others(ours) === others(theirs)
 }
 
 function isAfterRemovalFromStatic(difference: Difference): boolean {
