@@ -2,7 +2,7 @@
 //
 // Start: links to the peers are opened and heartbeats sent; addresses that have changed are announced; the client port is opened last.
 // Stop: clients are answered and sent away, the links closed, the log synced. Nothing is lost without it either.
-import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
+import { MetadataUnavailableError, type Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../coordinator/cluster/moves.ts"
 import { schemaEvents, topologyEvents } from "./members/events.ts"
 import { type NotBack, answerJoins, askToJoin, whyNotBack } from "./members/join.ts"
@@ -149,8 +149,13 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
   while (!parts.isStopped && !isKnown()) {
     const known = metadata.current().nodes.get(self)
     if (metadata.isLeader && known !== undefined) {
-      await metadata.propose({ kind: "addresses", node: now })
-      return
+      try {
+        await metadata.propose({ kind: "addresses", node: now })
+        return
+      } catch (error) {
+        // It has lost its majority meanwhile.
+        if (!(error instanceof MetadataUnavailableError)) throw error
+      }
     }
     for (const target of othersOf(parts)) {
       const answer = await askToJoin({ config, hostId: identity.hostId, network }, target)

@@ -36,3 +36,10 @@ for (const [nodes, statements] of [[1, STATEMENTS], [3, CLUSTER_STATEMENTS]] as 
     expect(counts.neverAccepted(ASKED_ENOUGH), String(counts)).toEqual([])
   }, LEAST_TIMEOUT_MS + 20 * statements)
 }
+
+test.each([
+  [14007, "writetime() of a set in the first row of a group"],
+  [32742, "an index of a key column, built while the only cell of a row was dropped"],
+])("world %i, which once failed: %s", async (seed) => {
+  expect((await runCampaign({ seed, statements: 400, nodes: 1 })).failures.map(failureText)).toEqual([])
+})

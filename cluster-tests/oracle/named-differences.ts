@@ -57,7 +57,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "json-order": (difference) => /^SELECT JSON .* IN .* ORDER BY /s.test(difference.statement) && isOtherOrder(difference),
   "sai-filters": isFilterBesideIndex,
   "equal-clusterings": isTokenOfKeyForm,
-  "readded-under-views": (difference) => isOfReaddedColumn(difference, String.raw`(?=.*TABLE \1 ADD \2 )`, / FROM (t\d+) /g),
+  "readded-under-views": (difference) => isOfReaddedColumn(difference, String.raw`(?=.*TABLE \1 ADD \2 )`, /(?: FROM|INDEX [^(;]*?ON) (t\d+) (?!\((?!"?[kc]\d))/gi),
   "readded-after-compaction": (difference) => isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
   "lists-beside-conditions": ({ statement, ours, theirs }) => / IF /.test(statement) && statement.includes(";") && ours.at(-1) === "true" && refusalOf(theirs).endsWith(" a list which is null"),
   "equal-in-indexes": isSearchForDecimal,

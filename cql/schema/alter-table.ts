@@ -83,6 +83,7 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
   if (table.compact === true) throw new InvalidRequestError("Cannot add new column to a COMPACT STORAGE table")
   let next = table
   let nextViews = views
+  const hasIndexedKey = table.columns.some((column) => column.position >= 0 && dependentIndexes(table, column) !== null)
   for (const definition of alteration.columns) {
     if (visible(next, definition.name) !== undefined) {
       if (alteration.ifNotExists) continue
@@ -90,7 +91,7 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
     }
     checkNoAlias(views, definition.name)
     // Also where masks are switched off, as in Cassandra.
-    const column = withMask(newColumn(definition, next, keyspace, views.length === 0), definition.mask, masks)
+    const column = withMask(newColumn(definition, next, keyspace, views.length === 0 && !hasIndexedKey), definition.mask, masks)
     next = { ...next, columns: [...next.columns, column], nextColumnId: Math.max(next.nextColumnId, column.id + 1) }
     if (column.kind === "regular") nextViews = nextViews.map((view) => viewWithColumn(view, column))
   }
@@ -98,8 +99,8 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
 }
 
 /**
- * `comesBack`: a column that was dropped gets its id again, and with it what was written later than the drop. With views it does not:
- * they have heard nothing of these cells, and would lack what the table shows.
+ * `comesBack`: a column that was dropped gets its id again, and with it what was written later than the drop. With views, or indexes
+ * of key columns, it does not: they have heard nothing of these cells, and would lack what the table shows.
  */
 function newColumn(definition: ColumnDefinition, table: TableDescriptor, keyspace: KeyspaceDescriptor, comesBack: boolean): ColumnDescriptor {
   const { name } = definition
