@@ -8,6 +8,8 @@ import { civilDate, durationText, splitDays } from "./value-text.ts"
 const MS_PER_DAY = 86_400_000n
 const NANOSECONDS_PER_MS = 1_000_000n
 const NANOSECONDS_PER_DAY = 86_400_000_000_000n
+/** The calendar repeats after 400 years. */
+const MONTHS_OF_CYCLE = 4800
 
 /** `sign` -1 goes back. A day that the month reached does not have becomes its last. */
 export function addDuration(ms: bigint, { months, days, nanoseconds }: DurationValue, sign: 1 | -1): bigint {
@@ -35,9 +37,17 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   const start = civilDate(splitDays(from).days)
   let count = Math.trunc(((at.year - start.year) * 12 + at.month - start.month) / months)
   let whole = addMonths(from, count * months)
-  // Month by month, as Cassandra goes back: a day that a short month has cut stays cut.
-  for (; step > 0n && whole + BigInt(count) * step > ms; count--) whole = addMonths(whole, -months)
-  const floor = whole + BigInt(count) * step
+  const back = (steps: number): bigint => addMonths(whole, -steps * months) + BigInt(count - steps) * step
+  // Step by step, as Cassandra goes back, while a short month may still cut the day: it stays cut.
+  for (let left = start.day > 28 ? MONTHS_OF_CYCLE : 0; left > 0 && step > 0n && back(0) > ms; left--, count--) whole = addMonths(whole, -months)
+  // The rest by halves: there may be billions.
+  let [least, most] = [0, step === 0n ? 0 : count]
+  while (least < most) {
+    const middle = Math.floor((least + most) / 2)
+    if (back(middle) > ms) least = middle + 1
+    else most = middle
+  }
+  const floor = back(least)
   return floor > from ? floor : from
 }
 
