@@ -111,9 +111,9 @@ function isOneSided({ statement, ours, theirs }: Difference): boolean {
   return !/^(SELECT|DESCRIBE)/.test(statement) && isMade(ours) !== isMade(theirs)
 }
 
-/** A write that only we might make would end its world. And a read that has taken Cassandra too long has no answer to compare with. */
+/** A write that only we might make would end its world. And a read that has taken Cassandra too long, or cannot be read, has nothing to compare with. */
 function isLeftOut({ question, theirs }: Answered): boolean {
-  if (refusalOf(theirs).startsWith("error readTimeout")) return true
+  if (/^error (readTimeout|unreadable)/.test(refusalOf(theirs))) return true
   return /^(INSERT|UPDATE|DELETE|BEGIN)/.test(question.requests[0]?.text ?? "") && isRefusedByCassandraAlone(theirs)
 }
 

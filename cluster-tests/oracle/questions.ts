@@ -127,7 +127,7 @@ export class Asked {
     if (!isPrepared) return this.#settled(await this.#backEnd.wait(client.query(this.#inItsWords(text), parameters)))
     for (let tries = 0; ; tries++) {
       const prepared = await this.#prepare(node, client, text)
-      if ("opcode" in prepared) return answerText(prepared)
+      if ("opcode" in prepared) return textOf(prepared)
       const answer = await this.#backEnd.wait(client.execute(prepared.id, prepared.resultMetadataId, parameters))
       if (!isUnprepared(answer) || tries > 1) return this.#settled(answer)
       this.#prepared.delete(`${node} ${text}`)
@@ -139,7 +139,7 @@ export class Asked {
       const statements: BatchStatement[] = []
       for (const { text, values, isPrepared } of question.requests) {
         const prepared = isPrepared ? await this.#prepare(node, client, text) : null
-        if (prepared !== null && "opcode" in prepared) return answerText(prepared).lines
+        if (prepared !== null && "opcode" in prepared) return textOf(prepared).lines
         statements.push({ query: prepared === null ? text : prepared.id, values })
       }
       const answer = await this.#backEnd.wait(client.batch(question.batchType ?? 0, statements, parametersOf(question)))
@@ -149,7 +149,7 @@ export class Asked {
   }
 
   async #settled(answer: Answer): Promise<AnswerText> {
-    const text = answerText(answer)
+    const text = textOf(answer)
     await this.#backEnd.settle(text)
     return text
   }
@@ -158,7 +158,7 @@ export class Asked {
     const known = this.#prepared.get(`${node} ${text}`)
     if (known !== undefined) return known
     const answer = await this.#backEnd.wait(client.prepare(text))
-    const { prepared } = answerText(answer)
+    const { prepared } = textOf(answer)
     if (prepared === null) return answer
     this.#prepared.set(`${node} ${text}`, prepared)
     return prepared
@@ -174,4 +174,13 @@ function parametersOf({ nowSeconds, timestampMicros }: Question): QueryParameter
 
 function isUnprepared(answer: Answer): boolean {
   return answer.opcode === OPCODE.error && errorOf(answer).code === ERROR_CODE.unprepared
+}
+
+/** Our client writes out no number above 64 KiB, and Cassandra can send metadata that cannot be read. Neither ends a run. */
+function textOf(answer: Answer): AnswerText {
+  try {
+    return answerText(answer)
+  } catch (error) {
+    return { kind: "error", lines: [`error unreadable: ${(error as Error).message}`], pagingState: null, rows: [], prepared: null }
+  }
 }
