@@ -9,8 +9,8 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
-/** The metadata log had no majority, or was late. */
-const UNANSWERED = /^error server: (.*\. Nothing has changed|Metadata epoch \d+ did not arrive in time)$/
+/** Nobody heard from the node that orders changes: the TRUNCATE may have happened, or still happen. */
+const UNANSWERED = /^error server: (The node that orders schema and topology changes did not answer in time|Metadata epoch \d+ did not arrive in time)$/
 
 /** Steps of client 0 between two truncations, at most. */
 const MAX_PAUSE = 60
