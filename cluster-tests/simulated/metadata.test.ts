@@ -36,6 +36,13 @@ describe("three nodes", () => {
     await cluster.wait(cluster.client(3).query("DROP TABLE ks.t"))
   })
 
+  test.each([1500, 4000])("find a new leader on disks that take %i ms for a vote", async (lagMs) => {
+    const cluster = await startThree(lagMs)
+    for (const node of [2, 3]) cluster.simulation.disk(node).syncLatencyMs = [lagMs, lagMs]
+    cluster.kill(1)
+    await cluster.simulation.run(() => cluster.running.some(({ metadata }) => metadata.isLeader), { maxMs: 300_000 })
+  })
+
   test("take one for a full voter that has missed more changes than the others keep, while its own log was long", async () => {
     const cluster = await startThree(20)
     const comment = (text: string): Promise<unknown> => cluster.wait(cluster.client(1).query(`ALTER TABLE ks.t WITH comment = '${text}'`))

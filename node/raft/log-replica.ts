@@ -105,7 +105,7 @@ export class LogReplica<Data> {
       this.#confirmations.delete(confirmation)
       resolve(isLeading && raft.confirmedRound >= round)
     }
-    if (!this.#isWorking) void this.#work()
+    if (!this.#isWorking && raft.hasOutput) void this.#work()
     this.#options.stepped()
   }
 

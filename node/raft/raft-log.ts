@@ -22,6 +22,8 @@ export interface LogEntry<Data> {
 export class RaftLog<Data> {
   #start: LogStart
   #entries: LogEntry<Data>[]
+  /** Those of them that change who votes: every heartbeat asks. */
+  #voterChanges: LogEntry<Data>[] = []
 
   /** REQUIRES: `entries` follow `start` without gaps. */
   constructor(start: LogStart, entries: readonly LogEntry<Data>[]) {
@@ -40,16 +42,16 @@ export class RaftLog<Data> {
     return this.#entries.at(-1)?.term ?? this.#start.term
   }
   get voters(): readonly number[] {
-    return this.votersAt(Infinity)
+    return this.#voterChanges.at(-1)?.voters ?? this.#start.voters
   }
   /** Of the last entry that changed who votes; where the log starts when it has none. */
   get votersIndex(): number {
-    return this.#entries.findLast(({ voters }) => voters !== null)?.index ?? this.#start.index
+    return this.#voterChanges.at(-1)?.index ?? this.#start.index
   }
 
   /** Who voted when the entry at `index` had been appended. REQUIRES: it is not before the start. */
   votersAt(index: number): readonly number[] {
-    return this.#entries.findLast((entry) => entry.index <= index && entry.voters !== null)?.voters ?? this.#start.voters
+    return this.#voterChanges.findLast((entry) => entry.index <= index)?.voters ?? this.#start.voters
   }
 
   /** Null before the start and behind the end. */
@@ -69,11 +71,13 @@ export class RaftLog<Data> {
   append(entry: LogEntry<Data>): void {
     assert(entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm, "entries follow each other, and terms never fall")
     this.#entries.push(entry)
+    if (entry.voters !== null) this.#voterChanges.push(entry)
   }
   /** Forgets the entry at `index` and all after it. */
   cutFrom(index: number): void {
     assert(index > this.#start.index, "only entries can be cut off")
     this.#entries.length = Math.min(this.#entries.length, index - this.#start.index - 1)
+    this.#voterChanges = this.#voterChanges.filter((entry) => entry.index < index)
   }
   /** Forgets the entries up to `index`: the metadata state has them. */
   startAt(index: number): void {
@@ -81,11 +85,13 @@ export class RaftLog<Data> {
     assert(term !== null, "a log starts at an entry that it has")
     const voters = this.votersAt(index)
     this.#entries = this.from(index + 1)
+    this.#voterChanges = this.#voterChanges.filter((entry) => entry.index > index)
     this.#start = { index, term, voters }
   }
   /** Forgets everything: a metadata state has come that is not among the entries. */
   reset(start: LogStart): void {
     this.#start = start
     this.#entries = []
+    this.#voterChanges = []
   }
 }

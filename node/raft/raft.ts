@@ -19,10 +19,12 @@ import { type LogEntry, type LogStart, RaftLog } from "./raft-log.ts"
 import { Followers } from "./raft-followers.ts"
 import type { Addressed, HardState, RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
 
-/** A leader that was silent for so long may be replaced; nobody waits for more than twice as long. */
+/** A leader that was silent for so long may be replaced; no follower waits for more than twice as long. */
 export const ELECTION_TICKS = 10
 /** Where silence need not be waited for. */
 const SOON_TICKS = 4
+/** In units of ELECTION_TICKS. */
+const MOST_PATIENCE = 10
 
 export type Role = "follower" | "canvasser" | "candidate" | "leader"
 
@@ -56,6 +58,8 @@ export class Raft<Data> {
   #leaderHeardAt = 0
   /** The tick in which this node stands for election, unless it hears of a leader before. */
   #electionAt = Infinity
+  /** Terms that this node has begun since it last knew a leader. */
+  #candidacies = 0
   /** How far the log is durable here, and the newest term that is. */
   #saved: number
   #savedTerm: number
@@ -227,11 +231,15 @@ export class Raft<Data> {
     this.#commit = start.index
   }
 
+  get hasOutput(): boolean {
+    return this.#out.length + this.#followers.behind.size > 0 || this.#unsavedFrom <= this.log.lastIndex || this.#isHardStateNew || this.#isStartNew
+  }
+
   /** What is to be done since the last call; null: nothing. REQUIRES: the last output was worked off. */
   take(): RaftOutput<Data> | null {
+    if (!this.hasOutput) return null
     const entries = this.#unsavedFrom > this.log.lastIndex ? [] : this.log.from(this.#unsavedFrom)
     const behind = [...this.#followers.behind]
-    if (this.#out.length === 0 && behind.length === 0 && entries.length === 0 && !this.#isHardStateNew && !this.#isStartNew) return null
     const hardState = this.#isHardStateNew ? { term: this.#term, vote: this.#vote } : null
     // A term is spoken of only once it is durable. Then others may save entries while this node still does.
     const isEarly = ({ message }: Addressed<Data>): boolean => hardState === null && message.kind === "append"
@@ -278,8 +286,10 @@ export class Raft<Data> {
   #standSoon(): void {
     this.#electionAt = Math.min(this.#electionAt, this.#tick + 1 + this.#random.below(SOON_TICKS))
   }
+  /** Later after each election in vain: one takes two syncs, which on slow disks outlast any fixed time. */
   #standLater(): void {
-    this.#electionAt = this.#tick + ELECTION_TICKS + this.#random.below(ELECTION_TICKS)
+    const ticks = ELECTION_TICKS * Math.min(Math.max(1, this.#candidacies), MOST_PATIENCE)
+    this.#electionAt = this.#tick + ticks + this.#random.below(ticks)
   }
 
   #canvass(): void {
@@ -293,6 +303,7 @@ export class Raft<Data> {
     this.#role = "candidate"
     this.#leader = 0
     this.#term++
+    this.#candidacies++
     this.#vote = this.self
     this.#isHardStateNew = true
     this.#verified = 0
@@ -341,6 +352,7 @@ export class Raft<Data> {
     this.#role = "leader"
     this.#leader = this.self
     this.#round = 0
+    this.#candidacies = 0
     this.#followers.clear()
     this.#followEveryone()
     // Entries of earlier terms are committed along with one of this term only (the paper's figure 8).
@@ -365,6 +377,7 @@ export class Raft<Data> {
     assert(this.#role !== "leader", "a term has one leader")
     this.#follow(this.#term, from)
     this.#leaderHeardAt = this.#tick
+    this.#candidacies = 0
     this.#standLater()
   }
 
@@ -416,6 +429,7 @@ export class Raft<Data> {
 
   /** As leader: commits what a majority has saved, if that is of this term. */
   #advance(): void {
+    if (this.#commit === this.log.lastIndex) return
     const reached = this.#reachedByMajority((node) => this.matchOf(node))
     if (reached <= this.#commit || this.log.termAt(reached) !== this.#term) return
     this.#commit = reached
