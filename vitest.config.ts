@@ -11,6 +11,8 @@ export default defineConfig({
     maxWorkers: 2,
     // Files share the compiled code of their worker, which nearly halves the time of simulated clusters: a test leaves no global changed.
     isolate: false,
+    // Node.js loads the files itself, as it does for users: imported names are not looked up at each use.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     // For tests that hang. The longest that do not take 20 s on a slow machine, and several times that on a busy one.
     testTimeout: 240_000,
     hookTimeout: 240_000,

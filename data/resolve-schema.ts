@@ -116,9 +116,13 @@ export function resolveSchema(descriptor: SchemaDescriptor, system: readonly Key
       }
     }
   }
+  let version: string | undefined
   return {
     keyspaces,
-    version: schemaVersion(descriptor),
+    // When asked for: it costs several times as much as the rest, and a node that catches up passes most versions unseen.
+    get version() {
+      return (version ??= schemaVersion(descriptor))
+    },
     tableById: (id) => byId.get(id) ?? null,
     table: (keyspace, name) => keyspaces.get(keyspace)?.tables.get(name) ?? null,
   }

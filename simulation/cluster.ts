@@ -65,13 +65,16 @@ export class SimulatedCluster {
     this.#options = options
     this.simulation = createSimulation(options.seed, options.simulation ?? {})
     // A check looks at all that is owed. Where that is much it waits for as many events, or a long backlog would take minutes.
-    let events = 0
-    let nextCheck = 0
-    this.simulation.scheduler.afterEvent = () => {
-      if (++events < nextCheck) return
-      let owed = 0
-      for (const { views } of this.#nodes.values()) owed += views.check()
-      nextCheck = events + owed / (options.owedPerEvent ?? OWED_PER_EVENT)
+    // An event of one node changes nothing in the others.
+    const { scheduler } = this.simulation
+    const eventsLeft: number[] = []
+    const check = ({ node, views }: SimulatedNode): void => {
+      const left = (eventsLeft[node] ?? 0) - 1
+      eventsLeft[node] = left > 0 ? left : views.check() / (options.owedPerEvent ?? OWED_PER_EVENT)
+    }
+    scheduler.afterEvent = () => {
+      for (const node of this.#nodes.values()) if (node.process.clock === scheduler.actor) return check(node)
+      this.#nodes.forEach(check)
     }
   }
 

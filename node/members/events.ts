@@ -27,11 +27,11 @@ export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
 
 function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema): SchemaEvent[] {
   const events: SchemaEvent[] = []
-  const compare = (target: "TABLE" | "TYPE", before: ReadonlyMap<string, unknown>, after: ReadonlyMap<string, unknown>): void => {
+  const compare = (target: "TABLE" | "TYPE", before: ReadonlyMap<string, object>, after: ReadonlyMap<string, object>): void => {
     for (const [name, value] of after) {
       const known = before.get(name)
       if (known === undefined) events.push({ change: "CREATED", target, keyspace: keyspace.name, name })
-      else if (JSON.stringify(known) !== JSON.stringify(value)) events.push({ change: "UPDATED", target, keyspace: keyspace.name, name })
+      else if (known !== value && definitionText(known) !== definitionText(value)) events.push({ change: "UPDATED", target, keyspace: keyspace.name, name })
     }
     for (const name of before.keys()) {
       if (!after.has(name)) events.push({ change: "DROPPED", target, keyspace: keyspace.name, name })
@@ -62,11 +62,15 @@ function functionDifferences(target: "FUNCTION" | "AGGREGATE", keyspace: string,
   return events
 }
 
-/** A table's definition without what changes by itself: epochs. */
-function definitions(keyspace: KeyspaceSchema | undefined): Map<string, unknown> {
+/** Without what changes by itself: epochs. */
+function definitionText(descriptor: object): string {
+  return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0 })
+}
+
+function definitions(keyspace: KeyspaceSchema | undefined): Map<string, object> {
   const tables = keyspace?.tables ?? new Map<string, never>()
   const shown = [...tables].filter(([, table]) => !isHiddenView(table))
-  return new Map(shown.map(([name, table]) => [name, { ...table.descriptor, epoch: 0, truncationEpoch: 0 }]))
+  return new Map(shown.map(([name, table]) => [name, table.descriptor]))
 }
 
 /** Drivers know nodes by address, and look a new one up in system.peers at once: it is new when it stands there. */

@@ -51,6 +51,8 @@ export class SimulationStuck extends Error {
 export class Scheduler {
   /** Called after each event, with all that followed from it: for what must hold between any two of them. */
   afterEvent: (() => void) | null = null
+  /** Whose event runs, or has just run; null: anybody's. */
+  actor: Owner | null = null
   readonly #heap: ScheduledEvent[] = []
   readonly #trace: Trace | null
   #turnEnd: { readonly owner: Owner | null; readonly fn: () => void }[] = []
@@ -194,6 +196,7 @@ export class Scheduler {
     this.#pop()
     const { fn } = event
     event.fn = null
+    this.actor = event.owner
     this.#eventCount++
     this.#trace?.event(event.atMicros, event.sequence)
     if (fn !== null) this.#call(fn)
@@ -204,6 +207,7 @@ export class Scheduler {
   #endTurn(): number {
     const callbacks = this.#turnEnd
     this.#turnEnd = []
+    this.actor = null
     for (const { owner, fn } of callbacks) if (owner === null || owner.isAlive) this.#call(fn)
     return callbacks.length
   }

@@ -225,14 +225,10 @@ export class SimulatedHub {
     }
   }
 
-  conditionsOf(from: NodeId, to: NodeId): LinkConditions {
-    return this.pair(from, to).conditions ?? this.conditions
-  }
-
   /** Calls `done` once for each time the network delivers, once or twice, or once with false when it loses the message. */
   transport(from: NodeId, to: NodeId, done: (isDelivered: boolean) => void): void {
     const pair = this.pair(from, to)
-    const { dropRate, duplicateRate, delayMinMs, delayMaxMs } = this.conditionsOf(from, to)
+    const { dropRate, duplicateRate, delayMinMs, delayMaxMs } = pair.conditions ?? this.conditions
     const isDropped = this.random.float() < dropRate || pair.isCut
     const stalledMs = pair.stalls?.remainingMs(this.scheduler.nowMicros / 1000) ?? 0
     const copies = !isDropped && this.random.float() < duplicateRate ? 2 : 1
@@ -362,7 +358,7 @@ export class SimulatedNetwork implements NodeNetwork {
     const receiver = pair.linkedTo
     const { queue } = pair
     if (receiver === null || queue.bytes + bytes.length > hub.maxQueueBytes) return false
-    const copy = Buffer.from(bytes)
+    const copy = copyOf(bytes)
     let isQueued = true
     queue.bytes += copy.length
     hub.transport(this.machine, machine, (isDelivered) => {
@@ -377,9 +373,10 @@ export class SimulatedNetwork implements NodeNetwork {
     if (!this.isRunning) return
     if (this.isPaused) return void this.#clock.after(0, () => this.deliver(from, lane, bytes))
     this.#hub.trace?.message(this.#hub.scheduler.nowMicros, from, this.#self, lane, bytes)
-    const own = Buffer.from(bytes)
+    this.#hub.scheduler.actor = this.#clock
+    const own = copyOf(bytes)
     this.#handlers?.message(from, lane, own)
-    own.fill(0xdd)
+    spoil(own)
   }
 
   announce(peer: NodeId, machine: NodeId, up: boolean): void {
@@ -424,7 +421,7 @@ export class SimulatedNetwork implements NodeNetwork {
     if (!this.isAlive || this.#anonymous === null) return false
     const own = Buffer.from(bytes)
     this.#anonymous(own, reply)
-    own.fill(0xdd)
+    spoil(own)
     return true
   }
 
@@ -438,4 +435,16 @@ export class SimulatedNetwork implements NodeNetwork {
     this.#hub.changed(this)
     return Promise.resolve()
   }
+}
+
+// Both without the checks of Buffer's own `from` and `fill`, which cost more than the few bytes of most messages.
+function copyOf(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafe(bytes.length)
+  copy.set(bytes)
+  return copy
+}
+
+/** Whoever has kept bytes that were only lent will notice. */
+function spoil(bytes: Uint8Array): void {
+  Uint8Array.prototype.fill.call(bytes, 0xdd)
 }
