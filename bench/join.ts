@@ -3,7 +3,8 @@
 //   npm run bench -- join [--megabytes 500] [--row 500] [--view] [--rate 2000] [--address A]
 //
 // `--megabytes`: of values in the table, of which the new node gets about three quarters. `--view`: the table has one. `--rate`: reads and
-// writes a second at QUORUM, measured before the node comes and while it is getting its data.
+// writes a second at QUORUM, measured before the node comes and for the first twenty seconds of its join.
+import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
@@ -14,6 +15,9 @@ const NODES = 3
 const QUORUM = 4
 const ADMIN_PORT = 7199
 const KEYS = 100_000
+const LOAD_SECONDS = 20
+const QUIET_US_PER_SECOND = 200_000
+const MOST_SETTLING_SECONDS = 600
 
 interface Member {
   readonly state: string
@@ -42,21 +46,25 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
     await createSchema(first, values.view)
     const target = { address: first.address, port: first.port, connections: NODES, consistency: QUORUM, others: nodes.slice(1).map(({ address, pid }) => ({ address, pid })) }
     await runLoad({ ...target, query: "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)", values: `s${count},k${KEYS},b${bytes}`, count, outstanding: 64, seconds: 0, warmSeconds: 0 })
+    await untilQuiet(nodes)
     const rate = Number(values.rate)
     const load = (seconds: number): Promise<LoadResult[]> => Promise.all([
       runLoad({ ...target, query: "SELECT * FROM bench.rows WHERE pk = ?", values: `k${count}`, outstanding: 64, rate: rate / 2, seconds, warmSeconds: 1 }),
       runLoad({ ...target, query: "INSERT INTO bench.others (pk, c) VALUES (?, ?)", values: `k${KEYS},b${bytes}`, outstanding: 64, rate: rate / 2, seconds, warmSeconds: 1 }),
     ])
-    const before = rate === 0 ? [] : await load(10)
-    const during = rate === 0 ? null : load(10)
-    const cpuBefore = nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
-    const seconds = await joined(start, first)
-    const [source, receiver] = [nodes.slice(0, NODES).reduce((sum, { pid }) => sum + cpuTime(pid).allUs, -cpuBefore), cpuTime(nodes[NODES]!.pid).allUs]
+    // The first is for the compiler.
+    const before = rate === 0 ? [] : await load(LOAD_SECONDS).then(() => load(LOAD_SECONDS))
+    const cpuBefore = cpuOf(nodes)
+    let during: Promise<LoadResult[]> = Promise.resolve([])
+    const seconds = await joined(start, first, () => {
+      if (rate > 0) during = load(LOAD_SECONDS)
+    })
+    const [source, receiver] = [cpuOf(nodes.slice(0, NODES)) - cpuBefore, cpuOf(nodes.slice(NODES))]
     const share = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
     const megabytes = (share * count * bytes) / 1e6
     console.log(`${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB came to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`)
     console.log(`CPU time: ${(source / 1e6).toFixed(1)} s of those that had it, ${(receiver / 1e6).toFixed(1)} s of the new node, its start included`)
-    const after = (await during) ?? []
+    const after = await during
     before.forEach((quiet, index) => console.log(`${index === 0 ? "reads" : "writes"}: p99 ${quiet.p99Ms.toFixed(1)} ms before, ${after[index]?.p99Ms.toFixed(1)} ms while it joined`))
   } finally {
     await Promise.all(nodes.map((node) => node.stop()))
@@ -72,20 +80,35 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
   connection.close()
 }
 
+/** What the loading has left to flush and to compact is no part of a join. */
+async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
+  for (let left = MOST_SETTLING_SECONDS, before = -Infinity; left > 0 && cpuOf(nodes) - before > QUIET_US_PER_SECOND; left--) {
+    before = cpuOf(nodes)
+    await sleep(1000)
+  }
+}
+
+function cpuOf(nodes: readonly ServerProcess[]): number {
+  return nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
+}
+
 async function membersOf({ address }: ServerProcess): Promise<readonly Member[]> {
   const answer = await fetch(`http://${address}:${ADMIN_PORT}/operations/status`, { method: "POST" })
   return ((await answer.json()) as { members: readonly Member[] }).members
 }
 
 /** Seconds from when the others know of the node until it has all that it owns. */
-async function joined(start: () => Promise<void>, first: ServerProcess): Promise<number> {
+async function joined(start: () => Promise<void>, first: ServerProcess, begun: () => void): Promise<number> {
   let beganMs = 0
   const starting = start()
   for (;;) {
     const newest = (await membersOf(first))[NODES]
-    if (newest !== undefined && beganMs === 0) beganMs = performance.now()
+    if (newest !== undefined && beganMs === 0) {
+      beganMs = performance.now()
+      begun()
+    }
     if (newest?.state === "normal") break
-    await new Promise((resolve) => setTimeout(resolve, 200))
+    await sleep(200)
   }
   const seconds = (performance.now() - beganMs) / 1000
   await starting

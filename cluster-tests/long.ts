@@ -47,8 +47,16 @@ const CAMPAIGNS: readonly Campaign[] = [
     environment: (first, count) => ({ FUZZ_SEED: String(first), FUZZ_COUNT: String(count) }),
   },
   {
-    name: "release", file: "cluster-tests/release", unit: "times the standalone file, the manual and a rolling restart", perRound: 1,
+    name: "release", file: "cluster-tests/release", unit: "times the standalone file, the manual, a rolling restart and an upgrade", perRound: 1,
     environment: () => ({ RELEASE_TESTS: "1" }),
+  },
+  {
+    name: "growing and shrinking", file: "cluster-tests/processes/grow-and-shrink.test.ts", unit: "times from three nodes to six and back", perRound: 1,
+    environment: () => ({ GROW_TO: "6", GROW_ROWS: "20000" }), log: /(add|remove|replace)\b.*: [\d.]+ s/g,
+  },
+  {
+    name: "Raft", file: "node/raft/raft.test.ts", unit: "seeds, the same in each round", perRound: 2000,
+    environment: (_first, count) => ({ RAFT_SEEDS: String(count) }),
   },
   {
     name: "backups", file: "cluster-tests/processes/backup.test.ts", unit: "restores into another size", perRound: 1,

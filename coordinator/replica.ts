@@ -66,6 +66,8 @@ function isAmong(node: NodeId, askers: readonly Asker[], count: number): boolean
 
 const MAX_POOLED_WRITERS = 16
 const MAX_POOLED_BYTES = 256 * 1024
+/** One may be as large as pages of scans and copies are. */
+const MAX_LARGE_POOLED_BYTES = 2 << 20
 
 export class Replica {
   readonly #deps: CoordinatorDeps
@@ -106,10 +108,10 @@ export class Replica {
       else tracing.run(message.trace, () => serve(message))
     }
     for (const [verb, source] of SOURCES) handle(verb, traced((message) => this.#write(message, source)), VERB.writeFailed)
-    const read = traced((message) => this.#read(message))
+    const read = traced((message) => void this.#read(message))
     const refuseRead = (message: Message, error: unknown): void => this.#refuse(message, VERB.readFailed, error)
     const turns = new ReadTurns(deps, read, refuseRead)
-    this.#bulk = new BulkTurns(deps, read, refuseRead, fence)
+    this.#bulk = new BulkTurns(deps, (message) => this.#read(message), refuseRead, fence)
     handle(VERB.read, (message) => ((message.flags & READ_FLAG.bulk) === 0 ? turns : this.#bulk).take(message), VERB.readFailed)
   }
 
@@ -167,7 +169,7 @@ export class Replica {
     if (asker.epoch < since) throw new Refusal(FAILURE.staleEpoch)
   }
 
-  #read(message: Message): void {
+  #read(message: Message): Maybe<void> {
     const asker = askerOf(message)
     const { flags } = message
     const writer = this.#writers.pop() ?? new ResponseWriter()
@@ -187,11 +189,11 @@ export class Replica {
       failed(error)
       return
     }
-    if (isPromise(reading)) this.#readLater(message, reading, writer, () => this.#answer(asker, command, writer, flags), failed)
+    if (isPromise(reading)) return this.#readLater(message, reading, writer, () => this.#answer(asker, command, writer, flags), failed)
   }
 
   /** A read that nobody waits for any more stops at its next row. */
-  #readLater(message: Message, reading: Promise<void>, writer: ResponseWriter, answer: () => void, failed: (error: unknown) => void): void {
+  #readLater(message: Message, reading: Promise<void>, writer: ResponseWriter, answer: () => void, failed: (error: unknown) => void): Promise<void> {
     const { clock } = this.#deps
     const waiting = this.#deps.waiting.begin(message)
     const timer = message.patienceMs === 0 ? null : clock.after(message.patienceMs, () => writer.stop())
@@ -205,7 +207,7 @@ export class Replica {
       }
       return isInTime
     }
-    reading.then(
+    return reading.then(
       () => {
         if (isWaitedFor()) answer()
       },
@@ -250,7 +252,9 @@ export class Replica {
 
   #giveBack(writer: ResponseWriter): void {
     writer.reset()
-    if (this.#writers.length < MAX_POOLED_WRITERS && writer.out.buffer.length <= MAX_POOLED_BYTES) this.#writers.push(writer)
+    const { length } = writer.out.buffer
+    if (length > MAX_POOLED_BYTES && (length > MAX_LARGE_POOLED_BYTES || this.#writers.some(({ out }) => out.buffer.length > MAX_POOLED_BYTES))) return
+    if (this.#writers.length < MAX_POOLED_WRITERS) this.#writers.push(writer)
   }
 
   #refuse(asker: Pick<Asker, "from" | "requestId" | "trace">, verb: number, error: unknown): void {

@@ -92,9 +92,12 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
     clock, disk: faults?.disk ?? new RealDisk(), random: new RealRandom(), listener: new RealByteListener(clientTls(security, log)),
     openStore: (parts) => openStore({ ...parts, createVectorGraph: createUsearchGraph }),
     jobs: new RealJobs({
-      modules: { flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify") }, workerCount: 1,
-      // One more for a small compaction that writers wait for (storage/tables/compactor.ts).
-      background: { kinds: ["compact", "verify"], workerCount: config.storage.concurrentCompactors + 1 },
+      modules: {
+        flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify"), digest: moduleUrl("../storage/read/digest-job.ts", import.meta.url),
+      },
+      workerCount: 1,
+      // One more for a small compaction that writers wait for (storage/tables/compactor.ts), and one for repairs.
+      background: { kinds: ["compact", "verify", "digest"], workerCount: config.storage.concurrentCompactors + 2 },
     }),
     audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
     passwordJobs: new RealJobs({ modules: { password: moduleUrl("./security/password-job.ts", import.meta.url) }, workerCount: 1 }),

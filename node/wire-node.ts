@@ -298,7 +298,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   })
   const repairing = wireRepairs({
     self, store: local, records: storage.repairRecords, router, metadata, liveness: heartbeats, waiting, clock, random: random.child("repair"), reportBug: bugs.report, coordinator, config,
-    compile: (text) => compileStatement(text, metadata.current().schema, null, functions), log: (line) => base.log.info(line),
+    files: operations ?? null, compile: (text) => compileStatement(text, metadata.current().schema, null, functions), log: (line) => base.log.info(line),
   })
   const mover = new Mover({
     self, metadata, liveness: heartbeats, clock, maxMutationBytes: maxMutationBytes(config.storage), log: (line) => base.log.info(line),

@@ -5,6 +5,7 @@
 // truncates first. What is bad about it: it costs as much as writing the data again.
 import { type Buffer, type Maybe, assert } from "../runtime/pure.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
+import type { DigestOrder, FileDigests } from "../data/range-digest.ts"
 import type { TableDescriptor, TableId } from "../data/schema.ts"
 import type { Token, TokenRange } from "../data/topology.ts"
 import type { CacheFigures } from "./sstable/block-cache.ts"
@@ -14,6 +15,7 @@ import type { VerifiedFile } from "./jobs/verify.ts"
 import { mutationsOf } from "./snapshot-rows.ts"
 import { type SnapshotInfo, SnapshotError, type SnapshotSource, Snapshots } from "./directory/snapshots.ts"
 import { optionsOf } from "./tables/compaction-inputs.ts"
+import { digestFiles } from "./read/file-digests.ts"
 import type { CopiedRows } from "./tables/ingests.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
@@ -50,7 +52,7 @@ export interface SSTableFigures {
   readonly filterResidentBytes: number
 }
 
-export class StoreOperations {
+export class StoreOperations implements FileDigests {
   readonly #state: StoreState
   readonly #files: TableFiles
   readonly #snapshots: Snapshots
@@ -86,6 +88,10 @@ export class StoreOperations {
     const table = this.#table(id)
     assert(table.schema.views.length === 0 && table.schema.indexes.length === 0, "nothing follows from rows that are ingested")
     await this.#files.ingest(table, rows)
+  }
+
+  digestFiles(table: TableId, order: DigestOrder, patienceMs: number): ReturnType<typeof digestFiles> {
+    return digestFiles(this.#state, this.#files, this.#table(table), order, patienceMs)
   }
 
   cacheFigures(): Readonly<Record<"blocks" | "indexBlocks" | "filterBlocks", CacheFigures>> {

@@ -9,6 +9,7 @@ import { ByteReader } from "../data/bytes.ts"
 import type { TableOptions, TableSchema } from "../data/schema.ts"
 import { type Simulation, type SimulatedProcess, createSimulation } from "../runtime/simulated/simulation.ts"
 import { run as compact } from "./jobs/compact.ts"
+import { run as digest } from "./read/digest-job.ts"
 import { run as flush } from "./jobs/flush.ts"
 import { run as ingest } from "./jobs/ingest.ts"
 import { openStore } from "./open-store.ts"
@@ -36,7 +37,7 @@ export class StoreRig {
   tables: readonly TableSchema[]
 
   constructor(tables: readonly TableSchema[], { seed = 1, events = {}, options = {} }: { seed?: number; events?: Partial<StoreEvents>; options?: Partial<StoreOptions> } = {}) {
-    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact } })
+    this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, digest } })
     this.process = this.simulation.start(1)
     this.tables = tables
     this.#events = events

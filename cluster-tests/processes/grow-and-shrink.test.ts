@@ -1,5 +1,5 @@
 // A cluster grows from three nodes and shrinks to three again while a driver reads and writes at QUORUM. Its default policies hide all of it.
-// With GROW_TO the table has a view, the first node loses its disk at the end, and times are printed.
+// With GROW_TO the table has a view, each node's files are looked through, the first node loses its disk at the end, and times are printed.
 //
 //   GROW_TO=6 GROW_ROWS=200000 npx vitest run cluster-tests/processes/grow-and-shrink.test.ts
 import { Client, types } from "cassandra-driver"
@@ -12,6 +12,8 @@ const MOST = Number(process.env["GROW_TO"] ?? 4)
 const ROWS = Number(process.env["GROW_ROWS"] ?? 2000)
 const IS_WHOLE = process.env["GROW_TO"] !== undefined
 const WRITERS = 4
+/** Of a table that is written before anything moves. */
+const STILL_KEYS = Array.from({ length: 200 }, (_, index) => `k${index}`).sort()
 
 /** Writes rows and reads them back until it is told to end. */
 class Load {
@@ -49,6 +51,23 @@ function insert(client: Client, id: number): Promise<unknown> {
   return client.execute("INSERT INTO ks.t (id, v) VALUES (?, ?)", [id, `value ${id}`], { isIdempotent: true })
 }
 
+/** After a cleanup each node's files have the keys that the driver says it owns, and no others. */
+async function expectPlaced(client: Client, nodes: number): Promise<void> {
+  await expect.poll(() => client.hosts.length, { timeout: 60_000 }).toBe(nodes)
+  for (const host of client.hosts.values()) {
+    const address = host.address.split(":")[0] as string
+    expect(await belvedere("nodetool", "-h", address, "cleanup", "ks", "still")).toMatchObject({ code: 0 })
+    const files = new Set<string>()
+    for (const key of STILL_KEYS) {
+      const answer = await fetch(`http://${address}:7199/operations/getsstables?keyspace=ks&table=still&key=${key}`, { method: "POST" })
+      for (const file of ((await answer.json()) as { sstables: string[] }).sstables) files.add(file)
+    }
+    const dumps = await Promise.all([...files].map(async (file) => (await belvedere("sstabledump", "-e", file)).out))
+    const owned = STILL_KEYS.filter((key) => client.getReplicas("ks", Buffer.from(key)).includes(host))
+    expect([...new Set(dumps.join().match(/k\d+/g))].sort(), address).toEqual(owned)
+  }
+}
+
 test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () => {
   const directory = temporaryDirectory()
   const first = addressAfter(FIRST_ADDRESS, 140)
@@ -65,8 +84,11 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
     await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
     if (IS_WHOLE) await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t PRIMARY KEY (v, id)")
     for (let id = 0; id < ROWS; id += 50) await Promise.all(Array.from({ length: 50 }, (_, index) => insert(client, id + index)))
+    await client.execute("CREATE TABLE ks.still (k text PRIMARY KEY) WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}")
+    await Promise.all(STILL_KEYS.map((key) => client.execute("INSERT INTO ks.still (k) VALUES (?)", [key], { consistency: types.consistencies.all })))
     load = new Load(client)
     for (let node = 4; node <= MOST; node++) await cluster("add")
+    if (IS_WHOLE) await expectPlaced(client, MOST)
     for (let node = 2; node <= MOST - 2; node++) await cluster("remove", `node${node}`)
     await load.end()
     expect(load.errors).toEqual([])
@@ -75,6 +97,7 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
       const rows = async (table: string): Promise<string[]> =>
         (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()).sort()
       await expect.poll(() => rows("by_v"), { timeout: 60_000, interval: 1000 }).toEqual(await rows("t"))
+      await expectPlaced(client, 3)
     }
     const { rowLength } = await client.execute("SELECT id FROM ks.t", [], { consistency: types.consistencies.all })
     expect(rowLength).toBe(load.written)

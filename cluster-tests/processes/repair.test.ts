@@ -61,6 +61,18 @@ test("what a replica has missed is there after a repair, in the view as well; wi
   expect(parents.rows.filter((row) => row["finished_at"] !== null && row["keyspace_name"] === "ks" && row["exception_message"] === null)).toHaveLength(2)
 }, 240_000)
 
+test("a worker hashes what is large in files, and finds what others find in memory", async () => {
+  const client = await cluster.client(1)
+  await client.execute("CREATE TABLE ks.wide (k int, c int, v blob, PRIMARY KEY (k, c))")
+  const write = (c: number): Promise<unknown> => client.execute("INSERT INTO ks.wide (k, c, v) VALUES (1, ?, ?)", [c, Buffer.alloc(100_000, c)], { prepare: true, consistency: consistencies.all })
+  for (let c = 0; c < 30; c++) await write(c)
+  await nodetool(2, "flush", "ks", "wide")
+  await write(30)
+  expect((await nodetool(1, "repair", "--full", "ks", "wide")).out).toContain("Repair completed successfully: 0 mutations sent")
+  // Flushed for the worker.
+  expect((await nodetool(2, "tablestats", "ks.wide")).out).toContain("SSTable count: 2")
+})
+
 test("words that make no sense are refused", async () => {
   expect(await nodetool(1, "repair", "single")).toMatchObject({ code: 0, out: expect.stringContaining("Replication factor is 1. No repair is needed for keyspace 'single'") })
   expect(await nodetool(1, "repair", "nope")).toMatchObject({ code: 1, out: expect.stringMatching(/^nodetool: Keyspace \[nope\] does not exist\.\n/) })

@@ -93,7 +93,7 @@ test("figures notice entries that a scrub takes out, that are streamed in, and t
   const memory = new SharedArrayBuffer(mutation.length)
   mutation.copy(Buffer.from(memory))
   const endCopy = store(1).operations.beginCopy(view.id)
-  await cluster.wait(store(1).operations.ingest(view.id, [{ memory, isVoid: () => false }]))
+  await cluster.wait(store(1).operations.ingest(view.id, [{ memory: new Uint8Array(memory), isVoid: () => false }]))
   endCopy()
   expect(await shown()).toEqual(["300 44850 299"])
   await run("TRUNCATE k.t")

@@ -4,10 +4,11 @@ import { operationParts } from "../../node/operation-parts.ts"
 import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as digest } from "../../storage/read/digest-job.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
 
-export const JOBS = { bodies: { flush, ingest, compact } }
+export const JOBS = { bodies: { flush, ingest, compact, digest } }
 
 /** The rows of the answer, whose columns are ints, as sorted lines. */
 export async function run(cluster: SimulatedCluster, node: number, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> {

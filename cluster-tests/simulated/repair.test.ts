@@ -16,10 +16,9 @@ import { type ResponsePartition, readResponse } from "../../coordinator/reads/re
 import { RepairError } from "../../coordinator/repair/range-repair.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { run as compact } from "../../storage/jobs/compact.ts"
-import { run as flush } from "../../storage/jobs/flush.ts"
-import { type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { type ClusterOptions, type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import type { Environment } from "../../simulation/environment.ts"
+import { JOBS } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 
 const GC_GRACE_SECONDS = 240
@@ -212,10 +211,15 @@ async function expectViewRight({ cluster }: Town): Promise<void> {
   for (const { node } of cluster.running) expect(await rowsOf(node, "by_a"), `law 3: through node ${node}`).toEqual(await rowsOf(node, "t"))
 }
 
+/** However little there is. Their digests are compared with those that the others make by a walk. */
+const evenNodesHashInJobs: NonNullable<ClusterOptions["ports"]> = (ports, { node }) => {
+  return node % 2 === 1 ? ports : { ...ports, openStore: (parts) => ports.openStore({ ...parts, options: { ...parts.options, digestJobFromBytes: 0 } }) }
+}
+
 forSeeds("replicas are repaired", "cluster-tests/simulated/repair.test.ts", 3, async (_seed, environment) => {
   // With scheduled repairs no replica would purge before it is repaired.
   const configure = () => ({ autoRepair: false })
-  const cluster = await environment.start({ simulation: { bodies: { flush, compact } }, warned: () => undefined, configure })
+  const cluster = await environment.start({ simulation: JOBS, ports: evenNodesHashInJobs, warned: () => undefined, configure })
   const town = new Town(cluster, environment)
   await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
   for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
@@ -254,7 +258,7 @@ forSeeds("replicas are repaired", "cluster-tests/simulated/repair.test.ts", 3, a
 }, { copies: 3, nodes: 4, repairEverySeconds: 0 })
 
 forSeeds("replicas repair themselves", "cluster-tests/simulated/repair.test.ts", 2, async (_seed, environment) => {
-  const cluster = await environment.start({ simulation: { bodies: { flush, compact } }, warned: () => undefined })
+  const cluster = await environment.start({ simulation: JOBS, ports: evenNodesHashInJobs, warned: () => undefined })
   const town = new Town(cluster, environment)
   await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
   for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))

@@ -14,7 +14,7 @@ export class CopiedPage implements RowSink {
   /** Nothing has come that was not there before. */
   isEmpty = true
   readonly #after: ReadCommand["after"]
-  readonly #out = new ByteWriter(64 * 1024)
+  readonly #out: ByteWriter
   readonly #rows: RowMutations
   readonly #hasClustering: boolean
   #token: Token = { high: 0, low: 0 }
@@ -23,7 +23,10 @@ export class CopiedPage implements RowSink {
   readonly #clustering = new ByteWriter(64)
   #mayGoOn = false
 
-  constructor(table: TableSchema, maxMutationBytes: number, after: ReadCommand["after"]) {
+  /** `out` is emptied, and the page is valid until it is used again. */
+  constructor(table: TableSchema, maxMutationBytes: number, after: ReadCommand["after"], out = new ByteWriter(1024)) {
+    out.reset()
+    this.#out = out
     this.#hasClustering = table.clustering.length > 0
     this.#rows = new RowMutations(table.id, maxMutationBytes)
     this.#after = after
@@ -38,10 +41,11 @@ export class CopiedPage implements RowSink {
   get bytes(): number {
     return this.#out.length
   }
-  /** Memory that a worker can read, too. */
-  shared(): SharedArrayBuffer {
-    const memory = new SharedArrayBuffer(this.#out.length)
-    Buffer.from(memory).set(this.#out.view())
+  /** In memory that a worker can read, too: in `spare`, if that is large enough. */
+  shared(spare: SharedArrayBuffer | undefined): Uint8Array<SharedArrayBuffer> {
+    const { length } = this.#out
+    const memory = new Uint8Array(spare !== undefined && spare.byteLength >= length ? spare : new SharedArrayBuffer(length + (length >> 3)), 0, length)
+    memory.set(this.#out.view())
     return memory
   }
   mutations(): Generator<Buffer> {

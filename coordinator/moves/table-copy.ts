@@ -1,11 +1,12 @@
 // Brings ranges of a table to this node, which is about to own them, from those who own them now.
 //
-//   1. Some ranges at a time are read page by page; a page has about PAGE_BYTES. That is all the credit that sources have (reads/bulk-turns.ts).
-//   2. Pages become a chunk of about CHUNK_BYTES, which a worker writes as an SSTable. Rows from which something follows (entries of views and
-//      indexes) go through the log instead, one by one: slower, and told to the views like every write.
+//   1. Some ranges at a time are read page by page (page-size.ts). That is all the credit that sources have (reads/bulk-turns.ts).
+//   2. Pages become a chunk of about CHUNK_BYTES, which a worker writes as an SSTable while the next is read. Rows from which something follows
+//      (entries of views and indexes) go through the log instead, one by one: slower, and told to the views like every write.
 //   3. Once a chunk is durable, so is how far it reaches (checkpoint.ts): whoever is interrupted goes on from there.
 //
 // Sources (copy-sources.ts) that differ are repaired first, so that some replica has told its views of whatever is copied.
+import { ByteWriter } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -16,19 +17,17 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { CopyTime } from "../node-coordinator.ts"
 import { CopiedPage, mutationsIn } from "./copied-page.ts"
+import { PageSize } from "./page-size.ts"
 
 export const RANGES_AT_ONCE = 8
-const PAGE_BYTES = 512 << 10
-const CHUNK_BYTES = 16 << 20
-const FIRST_ROWS = 100
-const MOST_ROWS = 10_000
+const CHUNK_BYTES = 32 << 20
 const RETRY_MS = 1000
 
 /** A store that takes rows as files. */
 export interface RowFiles {
   /** Before the first row is read; what it returns is called when the last has come. */
   beginCopy(table: TableId): () => void
-  ingest(table: TableId, rows: readonly { readonly memory: SharedArrayBuffer; isVoid(): boolean }[]): Promise<void>
+  ingest(table: TableId, rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean }[]): Promise<void>
 }
 
 export interface CopierDeps {
@@ -75,7 +74,7 @@ export interface CopyFigures {
 }
 
 interface ChunkPage {
-  readonly memory: SharedArrayBuffer
+  readonly memory: Uint8Array<SharedArrayBuffer>
   readonly time: CopyTime
   isVoid(): boolean
 }
@@ -89,8 +88,11 @@ export class TableCopy {
   #chunk: ChunkPage[] = []
   #chunkBytes = 0
   #reached = new Map<CopiedRange, Token>()
-  #saving: Promise<void> = Promise.resolve()
-  #rowsPerPage = FIRST_ROWS
+  /** Of the chunk before. It does not reject: see `#failure`. */
+  #saving: Promise<void> | null = null
+  /** Of pages that are durable. The collector does not count shared memory, and would let it pile up. */
+  readonly #spare: SharedArrayBuffer[] = []
+  readonly #pageSize = new PageSize()
   #failure: unknown = null
 
   constructor(deps: CopierDeps, plan: CopyPlan) {
@@ -107,6 +109,7 @@ export class TableCopy {
     try {
       // All have ended before the first failure counts: whoever tries again must be alone.
       await Promise.all(Array.from({ length: RANGES_AT_ONCE }, () => this.#work()))
+      await this.#saving
       if (this.#failure !== null) throw this.#failure
       await this.#save()
     } finally {
@@ -125,18 +128,19 @@ export class TableCopy {
   }
 
   async #work(): Promise<void> {
+    const out = new ByteWriter(1024)
     try {
-      for (let next = this.#left.shift(); next !== undefined && this.#goesOn; next = this.#left.shift()) await this.#copy(next)
+      for (let next = this.#left.shift(); next !== undefined && this.#goesOn; next = this.#left.shift()) await this.#copy(next, out)
     } catch (error) {
       this.#failure ??= error
     }
   }
 
-  async #copy(part: CopiedRange): Promise<void> {
+  async #copy(part: CopiedRange, out: ByteWriter): Promise<void> {
     const range = { start: part.upTo, end: part.range.end }
     let after: ReadCommand["after"] = null
     while (this.#goesOn) {
-      const found = await this.#read(range, after)
+      const found = await this.#read(range, after, out)
       if (found === null) return
       const { page, time } = found
       await this.#take(page, time)
@@ -144,7 +148,7 @@ export class TableCopy {
       // The partition at hand may go on.
       const reached = page.isEmpty ? range.end : before((after as NonNullable<typeof after>).token, range.start)
       this.#reached.set(part, reached)
-      if (this.#chunkBytes >= CHUNK_BYTES) await this.#save()
+      while (this.#chunkBytes >= CHUNK_BYTES && this.#failure === null) await (this.#saving ?? this.#saveMeanwhile())
       if (!page.isEmpty) continue
       this.figures.rangesDone++
       return
@@ -156,35 +160,37 @@ export class TableCopy {
     this.figures.rows += page.rows
     this.figures.bytes += page.bytes
     if (page.bytes === 0) return
-    if (this.#files !== null) this.#chunk.push({ memory: page.shared(), time, isVoid: () => time.isVoid(id) })
+    if (this.#files !== null) this.#chunk.push({ memory: page.shared(this.#spare.pop()), time, isVoid: () => time.isVoid(id) })
     else for (const mutation of page.mutations()) await time.apply(mutation)
     this.#chunkBytes += page.bytes
   }
 
-  /** Makes durable what has come so far, and then how far it reaches. One after the other: what is reached includes all before it. */
-  #save(): Promise<void> {
-    this.#saving = this.#saving.then(async () => {
-      const [chunk, reached] = [this.#chunk, this.#reached]
-      this.#chunk = []
-      this.#chunkBytes = 0
-      this.#reached = new Map()
-      if (reached.size === 0) return
-      if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
-      // Asked again: the build of an index that was made meanwhile has not seen the new file.
-      if (this.#files === null) for (const { memory, time } of chunk) for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
-      await this.#deps.durable()
-      for (const [part, token] of reached) part.upTo = token
-      await this.#plan.reached()
-    })
-    return this.#saving
+  #saveMeanwhile(): void {
+    this.#saving = this.#save().catch((error: unknown) => void (this.#failure ??= error)).finally(() => (this.#saving = null))
+  }
+
+  /** Makes durable what has come so far, and then how far it reaches. REQUIRES: all chunks before it are durable, since that includes them. */
+  async #save(): Promise<void> {
+    const [chunk, reached] = [this.#chunk, this.#reached]
+    this.#chunk = []
+    this.#chunkBytes = 0
+    this.#reached = new Map()
+    if (chunk.length + reached.size === 0) return
+    if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
+    // Asked again: the build of an index that was made meanwhile has not seen the new file.
+    if (this.#files === null) for (const { memory, time } of chunk) for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
+    for (const { memory } of chunk) this.#spare.push(memory.buffer)
+    await this.#deps.durable()
+    for (const [part, token] of reached) part.upTo = token
+    await this.#plan.reached()
   }
 
   /** Waits for owners that are down or slow. Null: nobody needs it any more. */
-  async #read(range: TokenRange, after: ReadCommand["after"]): Promise<{ page: CopiedPage; time: CopyTime } | null> {
+  async #read(range: TokenRange, after: ReadCommand["after"], out: ByteWriter): Promise<{ page: CopiedPage; time: CopyTime } | null> {
     const { clock, log, maxMutationBytes } = this.#deps
     const { table } = this.#plan
     while (this.#goesOn) {
-      const page = new CopiedPage(table, maxMutationBytes, after)
+      const page = new CopiedPage(table, maxMutationBytes, after, out)
       const sources = await this.#plan.sources(range)
       if (sources === null) return null
       // Before it is read: what is truncated from now on does not come back.
@@ -194,12 +200,13 @@ export class TableCopy {
         return { page, time }
       }
       try {
+        const askedMs = clock.monotonicMs()
         await this.#readOnce({ range, after }, sources, page)
-        if (page.rows > 0) this.#rowsPerPage = Math.max(1, Math.min(MOST_ROWS, 4 * this.#rowsPerPage, Math.floor((PAGE_BYTES * page.rows) / page.bytes)))
+        this.#pageSize.came(page.rows, page.bytes, clock.monotonicMs() - askedMs)
         return { page, time }
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
-        this.#rowsPerPage = Math.max(1, this.#rowsPerPage >> 1)
+        this.#pageSize.failed()
         await clock.sleep(RETRY_MS)
       }
     }
@@ -209,7 +216,7 @@ export class TableCopy {
   #readOnce({ range, after }: Pick<ReadCommand, "after"> & { readonly range: TokenRange }, sources: readonly NodeId[], sink: RowSink): Promise<void> {
     const command: ReadCommand = {
       table: this.#plan.now() ?? this.#plan.table, nowSeconds: Math.floor(this.#deps.clock.nowMicros() / 1e6), target: { kind: "range", range }, slices: null, reversed: false,
-      limit: this.#rowsPerPage, perPartitionLimit: NO_LIMIT, after, isBulk: true,
+      limit: this.#pageSize.rows, perPartitionLimit: NO_LIMIT, after, isBulk: true,
     }
     return this.#deps.readFrom(command, sources, sink)
   }

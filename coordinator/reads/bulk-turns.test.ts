@@ -13,6 +13,8 @@ class BulkBench {
   readonly servedMs: number[] = []
   /** What others ask of this node for each millisecond. */
   perMs = 0
+  /** A read ends with it; absent: at once. */
+  disk: Promise<void> | undefined
   #nowMs = 0
   /** What they ask for is done when the event loop is free. */
   #done = 0
@@ -27,10 +29,11 @@ class BulkBench {
         return { brand: "timer" }
       },
     } as Partial<Clock> as Clock
-    const read = (): void => {
+    const read = (): Promise<void> | undefined => {
       this.servedMs.push(this.#nowMs)
       this.#nowMs += READ_MS
       this.#turns.sent(1000)
+      return this.disk
     }
     const bulk = { bytesPerSecond, operations: () => this.#done }
     this.#turns = new BulkTurns({ clock, waiting: new WaitingRequests(clock), bulk }, read, (_, error) => {
@@ -55,11 +58,11 @@ test("one follows the other while nobody else asks for anything", () => {
   expect(new BulkBench().serve(4)).toEqual([0, 10, 20, 30])
 })
 
-test("they have a fourth of the time when others do", () => {
+test("they have a twentieth of the time when others do", () => {
   const bench = new BulkBench()
   bench.perMs = 1
   // That there are others is known from the second one on.
-  expect(bench.serve(5)).toEqual([0, 10, 50, 90, 130])
+  expect(bench.serve(5)).toEqual([0, 10, 210, 410, 610])
 })
 
 test("a few requests a second are noticed, too", () => {
@@ -67,7 +70,15 @@ test("a few requests a second are noticed, too", () => {
   bench.perMs = 0.05
   const served = bench.serve(30)
   expect(served.slice(0, 21)).toEqual(Array.from({ length: 21 }, (_, index) => index * READ_MS))
-  expect(served.slice(21, 24)).toEqual([240, 280, 320])
+  expect(served.slice(21, 24)).toEqual([400, 600, 800])
+})
+
+test("one that waits for the disk keeps its turn", async () => {
+  const bench = new BulkBench()
+  bench.disk = Promise.resolve()
+  expect(bench.serve(3)).toEqual([0])
+  await bench.disk
+  expect(bench.serve(0)).toEqual([0, 10])
 })
 
 test("they send no more than is allowed", () => {

@@ -1,18 +1,20 @@
 // Reads for another node's copy of many rows. They are served one after the other, and clients go first:
 //
 //   nobody else asks this node for anything    the next one follows in the next turn of the event loop
-//   others do                                  it rests for REST times as long as the last one took, so that they lose a fourth of it at most
+//   others do                                  it rests for REST times as long as the last one took, so that they lose a twentieth of it at most
 //   more bytes than `stream_throughput_outbound` allows    it waits until they are allowed
 //
 // Whoever copies has few such reads in flight: that is all the credit there is.
 //
 // INVARIANT: a read sees all that this node took on before it had the reader's metadata epoch. Such writes did not go to the new owner.
-import { Buffer } from "../../runtime/pure.ts"
+import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import type { Message, MessageHandler } from "../requests/messages.ts"
+import type { Message } from "../requests/messages.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 
-const REST = 3
+const REST = 19
+/** Those that wait behind a slow one must not run out of time. */
+const LONGEST_REST_MS = 250
 /** So much is asked by others in a second, or at once: a node has always some work of its own. */
 const BUSY_PER_SECOND = 20
 const BUSY_AT_ONCE = 4
@@ -27,6 +29,9 @@ export interface BulkLimits {
 
 const NO_LIMITS: BulkLimits = { bytesPerSecond: 0, operations: () => 0 }
 
+/** Ends when the read is answered or refused. */
+type Read = (message: Message) => Maybe<void>
+
 interface Waiting {
   readonly message: Message
   readonly waiting: WaitingRequest
@@ -35,7 +40,7 @@ interface Waiting {
 export class BulkTurns {
   readonly #deps: Pick<CoordinatorDeps, "clock" | "waiting">
   readonly #limits: BulkLimits
-  readonly #read: MessageHandler
+  readonly #read: Read
   readonly #refuse: (message: Message, error: unknown) => void
   readonly #queue: Waiting[] = []
   #isResting = false
@@ -52,7 +57,7 @@ export class BulkTurns {
 
   /** `fence` resolves when all writes that this node has taken on are applied. */
   constructor(
-    deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">, read: MessageHandler, refuse: (message: Message, error: unknown) => void,
+    deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">, read: Read, refuse: (message: Message, error: unknown) => void,
     fence: (() => Promise<unknown>) | null = null,
   ) {
     this.#fence = fence
@@ -99,12 +104,17 @@ export class BulkTurns {
     const { leftMs } = waiting
     // Nobody waits for it any more: it costs nothing.
     if (!waiting.end()) return this.#rest(0)
-    const { clock } = this.#deps
-    const begunMs = clock.monotonicMs()
+    const begunMs = this.#deps.clock.monotonicMs()
     this.#look(begunMs)
-    this.#read(leftMs === Infinity ? message : { ...message, patienceMs: Math.ceil(leftMs) })
+    this.#isResting = true
+    const reading = this.#read(leftMs === Infinity ? message : { ...message, patienceMs: Math.ceil(leftMs) })
+    if (isPromise(reading)) void reading.then(() => this.#served(begunMs))
+    else this.#served(begunMs)
+  }
+
+  #served(begunMs: number): void {
     this.#operations = this.#limits.operations()
-    this.#rest(this.#isBusy ? REST * (clock.monotonicMs() - begunMs) : 0)
+    this.#rest(this.#isBusy ? Math.min(LONGEST_REST_MS, REST * (this.#deps.clock.monotonicMs() - begunMs)) : 0)
   }
 
   /** What others asked for while such a read was served has been done since then. */

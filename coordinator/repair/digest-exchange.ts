@@ -7,12 +7,13 @@
 // Who asks for no leaves wants to know of the writes alone.
 // The flag `slow` asks for a walk that leaves most of the time to others.
 //
-// Whoever asks chooses the cut: what died before it may have been purged by any of them (range-digest.ts). That holds while no clock has passed
+// Whoever asks chooses the cut: what died before it may have been purged by any of them (data/range-digest.ts). That holds while no clock has passed
 // `now` by more than CLOCK_ERROR_SECONDS: a replica that is done later than that says so.
 //
 // Versions: the transport's handshake fixes them. 1: this one. Earlier releases do not answer, so that a repair with one of them fails.
 import { ByteReader } from "../../data/bytes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
+import { type DigestOrder, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
@@ -26,8 +27,7 @@ import { afterCatchUp, epochNeeded } from "../requests/catch-up.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
-import { digestRange } from "./range-digest.ts"
-import { type LeafDigest, splitRange } from "./token-tree.ts"
+import { splitRange } from "./token-tree.ts"
 
 /** How far clocks may be apart, and how long a replica may take. */
 export const CLOCK_ERROR_SECONDS = 120
@@ -54,6 +54,8 @@ export type DigestAnswer = { readonly kind: "digests"; readonly digests: readonl
 export interface DigestExchangeOptions {
   readonly self: NodeId
   readonly store: LocalStore
+  /** Null: the store has none. */
+  readonly files: FileDigests | null
   readonly router: MessageRouter
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
@@ -155,20 +157,14 @@ export class DigestExchange {
 
   /** Of what this node has. */
   async #digest({ table, range, leaves, isSlow }: DigestQuestion, { now, cut }: Times, patienceMs: number): Promise<DigestAnswer> {
-    const { store, clock, reportBug, writesOf } = this.#options
+    const { clock, reportBug, writesOf } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     if (leaves === 0) return { kind: "digests", digests: [], writes }
     // What was counted must be seen.
     await this.#options.writesSettled()
-    const deadlineMs = clock.monotonicMs() + patienceMs
-    let sinceMs = clock.monotonicMs()
-    const pause = async (): Promise<boolean> => {
-      await clock.sleep(isSlow ? REST * (clock.monotonicMs() - sinceMs) : 0)
-      sinceMs = clock.monotonicMs()
-      return !this.#isStopped && sinceMs < deadlineMs
-    }
     try {
-      const digests = await digestRange(store, table, range, splitRange(range, leaves), cut, pause)
+      // Half of the time: that the range is too large must be heard.
+      const digests = await this.#walk(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, patienceMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       // Only at the end: until then something may have been purged.
       return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS ? { kind: "late" } : { kind: "digests", digests, writes }
@@ -178,6 +174,23 @@ export class DigestExchange {
       if (kind === "request") reportBug(error, `digests of ${table.keyspace}.${table.name}`)
       return { kind: "failed" }
     }
+  }
+
+  /** By a worker where that is worth it. Null: it takes too long. */
+  async #walk(table: TableSchema, order: DigestOrder, isSlow: boolean, patienceMs: number): Promise<LeafDigest[] | null> {
+    const { store, files, clock } = this.#options
+    let sinceMs = clock.monotonicMs()
+    const deadlineMs = sinceMs + patienceMs
+    const pause = async (): Promise<boolean> => {
+      const nowMs = clock.monotonicMs()
+      await clock.sleep(isSlow ? Math.max(0, Math.min(REST * (nowMs - sinceMs), deadlineMs - nowMs)) : 0)
+      sinceMs = clock.monotonicMs()
+      return !this.#isStopped && sinceMs < deadlineMs
+    }
+    const digests = files === null ? "declined" : await files.digestFiles(table.id, order, patienceMs)
+    if (digests === "declined") return digestRange(store.cursor(table.id, order.range, null), table, order, pause)
+    await pause()
+    return digests
   }
 
   #answer(to: NodeId, requestId: number, answer: DigestAnswer): void {

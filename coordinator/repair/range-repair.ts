@@ -8,6 +8,7 @@
 // Deletions that are too old to be compared are sent where anything else differs: they may still save one.
 import { RequestError } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
+import type { LeafDigest } from "../../data/range-digest.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -17,7 +18,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { DigestAnswer, DigestExchange } from "./digest-exchange.ts"
-import { type Difference, FANOUT, type LeafDigest, differences, joinNeighbours, splitRange } from "./token-tree.ts"
+import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./token-tree.ts"
 
 const ROWS_PER_PAGE = 500
 const BYTES_PER_PAGE = 1 << 20

@@ -1,10 +1,11 @@
 import { describe, expect, test } from "vitest"
 import fc from "fast-check"
+import type { LeafDigest } from "../../data/range-digest.ts"
 import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import { MAX_TOKEN, MIN_TOKEN, compareTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { type LeafDigest, differences, joinNeighbours, splitRange } from "./token-tree.ts"
+import { differences, joinNeighbours, splitRange } from "./token-tree.ts"
 
 function token(value: bigint): Token {
   return { high: highOfBigInt(value), low: lowOfBigInt(value) }

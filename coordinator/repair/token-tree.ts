@@ -1,22 +1,12 @@
 // The tree of token ranges that replicas are compared by. A range is cut into FANOUT equal leaves; a leaf that differs and holds many rows
 // is cut again, so that the lower levels of the tree exist only where they are needed.
+import type { LeafDigest } from "../../data/range-digest.ts"
 import { compareTokens } from "../../data/token.ts"
 import { lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
-import { type Buffer, assert } from "../../runtime/pure.ts"
+import { Buffer, assert } from "../../runtime/pure.ts"
 
 export const FANOUT = 256
-
-/** What one replica has in one leaf of a range. */
-export interface LeafDigest {
-  /** Index of the leaf among those of `splitRange`. */
-  readonly leaf: number
-  /** 16 bytes. */
-  readonly digest: Buffer
-  /** Rows and bytes of rows, dead ones included. */
-  readonly rows: number
-  readonly bytes: number
-}
 
 /** A part of the ring where replicas differ. */
 export interface Difference {
@@ -58,7 +48,7 @@ export function differences(leaves: readonly TokenRange[], replicas: readonly (r
   const found: Difference[] = []
   for (const [leaf, digests] of [...byLeaf].sort(([a], [b]) => a - b)) {
     const [first] = digests as [LeafDigest]
-    if (digests.length === replicas.length && digests.every(({ digest }) => digest.equals(first.digest))) continue
+    if (digests.length === replicas.length && digests.every(({ digest }) => Buffer.compare(digest, first.digest) === 0)) continue
     const range = leaves[leaf]
     assert(range !== undefined, "a digest is of a leaf of the range")
     found.push({ range, rows: Math.max(...digests.map(({ rows }) => rows)), bytes: Math.max(...digests.map(({ bytes }) => bytes)) })

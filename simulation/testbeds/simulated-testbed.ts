@@ -10,6 +10,7 @@ import { stopNode } from "../../node/start-node.ts"
 import type { NodeParts } from "../../node/wire-node.ts"
 import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as digest } from "../../storage/read/digest-job.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
 import { run as verify } from "../../storage/jobs/verify.ts"
@@ -38,7 +39,7 @@ export class SimulatedTestbed implements Testbed {
       onError: (line) => {
         if (!this.machines.some(({ hadDiskFault }) => hadDiskFault)) throw new Error(`a node logs an error: ${line}`)
       },
-      ...options, simulation: { ...options.simulation, bodies: { flush, ingest, compact, verify } },
+      ...options, simulation: { ...options.simulation, bodies: { flush, ingest, compact, digest, verify } },
       configure: (node) => this.#configOf(node), ports: (ports, process) => this.#portsOf(ports, process),
     })
     const { clock, hub, scheduler } = this.cluster.simulation

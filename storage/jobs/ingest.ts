@@ -5,6 +5,7 @@ import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { MemorySpace } from "../memtable/memory-space.ts"
 import { Memtable } from "../memtable/memtable.ts"
 import { PART, putUpdate } from "../memtable/put-update.ts"
 import { keyEnd } from "../merge/mutation-layout.ts"
@@ -14,26 +15,33 @@ import { run as flush } from "./flush.ts"
 export interface IngestSpec {
   readonly table: TableDescriptor
   /** Each has whole mutations of this table alone, one behind the other. */
-  readonly mutations: readonly SharedArrayBuffer[]
+  readonly mutations: readonly Uint8Array<SharedArrayBuffer>[]
+  /** Memory that an earlier job has left. The collector does not count shared memory, and would let it pile up. */
+  readonly spare: readonly SharedArrayBuffer[]
   /** Of the SSTable. */
   readonly path: string
 }
+
+export type IngestResult = SSTableJobResult & Pick<IngestSpec, "spare">
 
 declare module "../../runtime/jobs.ts" {
   interface JobSpecs {
     ingest: IngestSpec
   }
   interface JobResults {
-    ingest: SSTableJobResult
+    ingest: IngestResult
   }
 }
 
-export function run({ table, mutations, path }: IngestSpec, disk: Disk, signal: AbortSignal): Promise<SSTableJobResult> {
-  const memtable = new Memtable(resolveTable(table), null)
+export async function run({ table, mutations, spare, path }: IngestSpec, disk: Disk, signal: AbortSignal): Promise<IngestResult> {
+  const space = new MemorySpace(Infinity)
+  for (const memory of spare) space.give(memory)
+  const memtable = new Memtable(resolveTable(table), space)
   for (const memory of mutations) {
-    const bytes = Buffer.from(memory)
+    const bytes = Buffer.from(memory.buffer, memory.byteOffset, memory.length)
     for (let at = 0; at < bytes.length; at += readUint32(bytes, at)) putUpdate(memtable, bytes, at, keyEnd(bytes, at), PART.all)
   }
   memtable.freeze()
-  return flush({ table, slabs: memtable.arena.slabs, shards: memtable.index.shards(), path }, disk, signal)
+  const [slabs, shards] = [memtable.arena.slabs, memtable.index.shards()]
+  return { ...(await flush({ table, slabs, shards, path }, disk, signal)), spare: [...slabs, ...shards] }
 }

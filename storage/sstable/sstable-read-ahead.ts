@@ -8,6 +8,10 @@ import { readNowAt } from "./read-at.ts"
 const FIRST_BYTES = 16 << 10
 const MOST_BYTES = 256 << 10
 const NO_BYTES = Buffer.alloc(0)
+const MOST_SPARE = 32
+
+/** Windows of walks that have ended. A scan is many walks, and V8 collects its whole heap for each 64 MiB of new buffers. */
+const spare: Buffer[] = []
 
 export class ReadAhead {
   #window: Buffer = NO_BYTES
@@ -24,11 +28,19 @@ export class ReadAhead {
   /** Reads on from `at`, at least `size` bytes unless the file ends, and returns the first `size`. */
   fill(file: ReadFile, at: number, size: number): Buffer {
     const bytes = Math.max(size, Math.min(this.#bytes, file.size - at))
+    if (this.#window === NO_BYTES) this.#window = spare.pop() ?? NO_BYTES
     if (this.#window.length < bytes) this.#window = Buffer.allocUnsafeSlow(bytes)
     const count = readNowAt(file, this.#window.subarray(0, bytes), at)
     this.#from = at
     this.#to = at + count
     this.#bytes = Math.min(this.#bytes * 2, MOST_BYTES)
     return this.#window.subarray(0, Math.min(size, count))
+  }
+
+  /** The walk has ended: what `get` and `fill` have returned is void. */
+  release(): void {
+    if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && spare.length < MOST_SPARE) spare.push(this.#window)
+    this.#window = NO_BYTES
+    this.#from = this.#to = 0
   }
 }

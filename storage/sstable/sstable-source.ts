@@ -315,6 +315,7 @@ export class SSTableCursor implements PartitionCursor {
   }
   close(): void {
     this.#source.close()
+    this.#ahead.release()
   }
 
   /** On from the end of the block; without a key several partitions of the token may still be passed over. */

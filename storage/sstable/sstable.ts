@@ -25,6 +25,8 @@ import { type Sections, type Steps, readSections } from "./sstable-sections.ts"
 
 const LEAST_WARM_BYTES = 64 << 10
 const MOST_WARM_BYTES = 2 << 20
+/** Where all reads go whose bytes nobody looks at. */
+let discarded: Buffer | undefined
 
 type BlockKind = "data" | "index" | "filter"
 
@@ -152,7 +154,7 @@ export class SSTable {
     const wanted = (rows * this.bytes) / Math.max(this.statistics.rows, this.statistics.partitions)
     const bytes = Math.min(Math.max(Math.ceil(wanted), LEAST_WARM_BYTES), MOST_WARM_BYTES, this.bytes - offset)
     this.#reading++
-    this.#file.read(Buffer.allocUnsafeSlow(bytes), offset, () => {
+    this.#file.read((discarded ??= Buffer.allocUnsafeSlow(MOST_WARM_BYTES)).subarray(0, bytes), offset, () => {
       this.#reading--
       if (this.#isRetired && this.#reading === 0) this.#file.close()
       done()

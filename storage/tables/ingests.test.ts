@@ -12,10 +12,10 @@ function row(key: string, timestamp: number, value = "new"): Buffer {
   return itemMutation(key, timestamp, { kind: "value", clustering: 1, column: COLUMN.a, value })
 }
 
-function chunk(mutations: readonly Buffer[], isVoid = (): boolean => false): { memory: SharedArrayBuffer; isVoid(): boolean } {
+function chunk(mutations: readonly Buffer[], isVoid = (): boolean => false): { memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean } {
   const all = Buffer.concat(mutations)
-  const memory = new SharedArrayBuffer(all.length)
-  Buffer.from(memory).set(all)
+  const memory = new Uint8Array(new SharedArrayBuffer(all.length + 100), 0, all.length)
+  memory.set(all)
   return { memory, isVoid }
 }
 

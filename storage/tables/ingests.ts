@@ -18,7 +18,7 @@ const EMPTYING_WAIT_MS = 10
 
 /** Whole mutations of one table, one behind the other. */
 export interface CopiedRows {
-  readonly memory: SharedArrayBuffer
+  readonly memory: Uint8Array<SharedArrayBuffer>
   /** The table was truncated since they were read. */
   isVoid(): boolean
 }
@@ -27,6 +27,8 @@ export class Ingests {
   readonly #state: StoreState
   readonly #files: SSTableFiles
   readonly #background: Background
+  /** From one job of a copy to the next. */
+  #spare: SharedArrayBuffer[] = []
 
   constructor(state: StoreState, files: SSTableFiles, background: Background) {
     this.#state = state
@@ -42,6 +44,7 @@ export class Ingests {
       assert(isOpen, "a copy ends once")
       isOpen = false
       table.openCopies--
+      this.#spare = []
     }
   }
 
@@ -56,7 +59,9 @@ export class Ingests {
     let isLive = false
     try {
       const path = sstablePath(await this.#files.directory(table), number)
-      const { written } = await this.#state.jobs.run("ingest", { table: table.schema.descriptor, mutations, path }, this.#background.signal)
+      const spec = { table: table.schema.descriptor, mutations, spare: this.#spare.splice(0), path }
+      const { written, spare } = await this.#state.jobs.run("ingest", spec, this.#background.signal)
+      this.#spare = [...spare]
       if (written === null || table.generation !== generation) return
       sstable = this.#files.open(table, number)
       isLive = await this.#install(table, generation, sstable)

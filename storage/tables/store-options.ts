@@ -47,6 +47,8 @@ export interface StoreOptions {
   readonly rowsPerShare: number
   /** A deletion that covers as many rows under views tells the views so many at a time (large-deletions.ts). */
   readonly deletedRowsPerShare: number
+  /** A range with so much in files is hashed by a worker when it is repaired (file-digests.ts). */
+  readonly digestJobFromBytes: number
 }
 
 export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
@@ -73,4 +75,5 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   // Some milliseconds, and more than the pages that drivers ask for: those are read at one point in time.
   rowsPerShare: 10_000,
   deletedRowsPerShare: 200,
+  digestJobFromBytes: 2 << 20,
 }

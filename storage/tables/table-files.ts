@@ -34,6 +34,11 @@ export class TableFiles {
   }
 
   /** Flushes what the table's memtable holds now, and what is on its way. */
+  /** Aborted when the store is closed. */
+  get closing(): AbortSignal {
+    return this.#background.signal
+  }
+
   flush(table: TableStore): Promise<void> {
     return this.#flushes.flush(table)
   }

@@ -1,4 +1,4 @@
-// Digests of what this node has of a table in a token range, a leaf of the tree at a time (token-tree.ts).
+// Digests of what this node has of a table in a token range, a leaf of the tree at a time (coordinator/repair/token-tree.ts).
 //
 // Replicas purge at different times. So nothing counts that any of them may have purged: what died before the CUT, which whoever compares
 // chooses for all. What is left is written in one form: equal clusterings by their key form, rows as they are when the dead parts
@@ -7,17 +7,16 @@
 // LAW (11): replicas that are equal but for what they have purged have equal digests.
 //
 // A walk goes on in the middle of a partition by telling of its deletions and its static row again: these count once.
-import { ByteReader, ByteWriter } from "../../data/bytes.ts"
-import type { LocalStore, RowSink } from "../../data/local-store.ts"
-import { purgeRow } from "../../data/purge-row.ts"
-import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags, rowBytes } from "../../data/row-format.ts"
-import { hasDead } from "../../data/row-times.ts"
-import type { Deletion, RangeTombstone } from "../../data/row.ts"
-import type { TableSchema } from "../../data/schema.ts"
-import { compareInt64 } from "../../data/timestamp.ts"
-import type { Token, TokenRange } from "../../data/topology.ts"
-import { Buffer, md5 } from "../../runtime/pure.ts"
-import type { LeafDigest } from "./token-tree.ts"
+import { ByteReader, ByteWriter } from "./bytes.ts"
+import type { RowCursor, RowSink } from "./local-store.ts"
+import { purgeRow } from "./purge-row.ts"
+import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags, rowBytes } from "./row-format.ts"
+import { hasDead } from "./row-times.ts"
+import type { Deletion, RangeTombstone } from "./row.ts"
+import type { TableId, TableSchema } from "./schema.ts"
+import { compareInt64 } from "./timestamp.ts"
+import type { Token, TokenRange } from "./topology.ts"
+import { Buffer, md5 } from "../runtime/pure.ts"
 
 const ROWS_PER_STEP = 500
 /** A step ends after so many bytes, however few rows they are. */
@@ -27,10 +26,35 @@ const HASHED_AT_ONCE = 64 * 1024
 const NO_DIGEST = Buffer.alloc(16)
 const ITEM = { partition: 1, deletion: 2, rangeTombstone: 3, row: 4 } as const
 
-/** `cut`: seconds. Between steps waits for `pause`; null when that says to stop. */
-export async function digestRange(store: LocalStore, table: TableSchema, range: TokenRange, leaves: readonly TokenRange[], cut: number, pause: () => Promise<boolean>): Promise<LeafDigest[] | null> {
+/** What one replica has in one leaf of a range. */
+export interface LeafDigest {
+  /** Index of the leaf among those of the order. */
+  readonly leaf: number
+  /** 16 bytes. */
+  readonly digest: Uint8Array
+  /** Rows and bytes of rows, dead ones included. */
+  readonly rows: number
+  readonly bytes: number
+}
+
+export interface DigestOrder {
+  /** It does not go over the seam of the ring. */
+  readonly range: TokenRange
+  /** Its parts, in order. */
+  readonly leaves: readonly TokenRange[]
+  /** Seconds. */
+  readonly cut: number
+}
+
+/** A store that has workers make digests. */
+export interface FileDigests {
+  /** Of all that was applied before. Null: it takes longer than `patienceMs`. "declined": use `digestRange`. */
+  digestFiles(table: TableId, order: DigestOrder, patienceMs: number): Promise<LeafDigest[] | null | "declined">
+}
+
+/** `cursor`: over the order's range; it is closed. Between steps waits for `pause`; null when that says to stop. */
+export async function digestRange(cursor: RowCursor, table: TableSchema, { leaves, cut }: DigestOrder, pause: () => Promise<boolean>): Promise<LeafDigest[] | null> {
   const sink = new LeafDigests(table, leaves, cut)
-  const cursor = store.cursor(table.id, range, null)
   try {
     while (await cursor.next(ROWS_PER_STEP, sink)) {
       sink.nextStep()
@@ -42,7 +66,7 @@ export async function digestRange(store: LocalStore, table: TableSchema, range: 
   return sink.result()
 }
 
-export class LeafDigests implements RowSink {
+class LeafDigests implements RowSink {
   readonly #table: TableSchema
   readonly #leaves: readonly TokenRange[]
   readonly #cut: number

@@ -1,0 +1,78 @@
+// Three nodes of an earlier commit become nodes of this one, one after the other, under a driver's load. Needs the repository's history.
+//
+//   RELEASE_TESTS=1 UPGRADE_FROM=COMMIT npx vitest run cluster-tests/release/rolling-upgrade.test.ts
+import { type ChildProcess, execFileSync, spawn } from "node:child_process"
+import { once } from "node:events"
+import { join } from "node:path"
+import { Client, types } from "cassandra-driver"
+import { expect, onTestFinished, test } from "vitest"
+import { addressAfter } from "../../node/local/local-cluster.ts"
+import { FIRST_ADDRESS } from "../processes/cluster.ts"
+import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
+
+/** The first that keeps the rules for releases side by side (docs/formats.md). */
+const EARLIER = process.env["UPGRADE_FROM"] ?? "b4d5057"
+const PATIENT = { timeout: 120_000, interval: 200 }
+
+/** Returns its launcher. */
+function installEarlier(directory: string): string {
+  execFileSync("git", ["archive", "--prefix=earlier/", "--output", join(directory, "earlier.tar"), EARLIER])
+  execFileSync("tar", ["xf", "earlier.tar"], { cwd: directory })
+  execFileSync("npm", ["ci", "--ignore-scripts"], { cwd: join(directory, "earlier"), stdio: "pipe" })
+  return join(directory, "earlier/node/launch.mjs")
+}
+
+test("no request fails; schema changes, conditions, repairs and moves work among nodes of both", async () => {
+  const directory = temporaryDirectory()
+  const nodes: ChildProcess[] = []
+  const client = new Client({ contactPoints: [FIRST_ADDRESS], localDataCenter: "datacenter1", queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true, fetchSize: 1_000_000 } })
+  const stop = async (node: ChildProcess): Promise<unknown> => node.kill("SIGTERM") && once(node, "exit")
+  onTestFinished(() => client.shutdown().then(() => Promise.all(nodes.map(stop))).then(directory.remove))
+  const start = async (index: number, launcher: string, ...more: string[]): Promise<void> => {
+    const address = addressAfter(FIRST_ADDRESS, index)
+    const words = ["node", "--data", join(directory.path, address), "--address", address, "--admin-address", address, "--seeds", `${FIRST_ADDRESS}:7000`, ...more]
+    const node = (nodes[index] = spawn(process.execPath, [launcher, ...words], { stdio: ["ignore", "ignore", "inherit", "ipc"] }))
+    await Promise.race([once(node, "message"), once(node, "exit")])
+    expect(node.exitCode).toBeNull()
+  }
+  const nodetool = async (index: number, ...words: string[]): Promise<void> => {
+    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...words)).toMatchObject({ code: 0, error: "" })
+  }
+  const earlier = installEarlier(directory.path)
+  await start(0, earlier, "--begin")
+  for (const index of [1, 2]) await start(index, earlier)
+  await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+  await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+
+  const failures: string[] = []
+  let count = 0
+  let isDone = false
+  const load = Array.from({ length: 2 }, async () => {
+    while (!isDone && failures.length < 20) {
+      const k = count++
+      await client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k], { prepare: true })
+        .then(async () => expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k], { prepare: true })).first()["v"]).toBe(k))
+        .catch((error: unknown) => failures.push(String(error)))
+    }
+  })
+  for (const index of [0, 1, 2]) {
+    await nodetool(index, "drain")
+    await stop(nodes[index]!)
+    await start(index, LAUNCHER)
+    await expect.poll(() => client.hosts.values().filter((host) => host.isUp()).length, PATIENT).toBe(3)
+    for (const [place, host] of client.hosts.values().entries()) {
+      await client.execute(`CREATE TABLE ks.t${index}_${place} (k int PRIMARY KEY)`, [], { host })
+      expect((await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied()).toBe(place === 0)
+    }
+    await nodetool(1, "repair", "--full", "ks", "t")
+    if (index > 0) continue
+    await start(3, LAUNCHER)
+    await nodetool(3, "decommission")
+  }
+  isDone = true
+  await Promise.all(load)
+  console.log(`reported: ${2 * count} requests during a rolling upgrade from ${EARLIER}, ${failures.length} failed`)
+  expect(failures).toEqual([])
+  for (const table of ["t", "by_v"]) await expect.poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, PATIENT).toBe(count)
+}, 900_000)

@@ -1,0 +1,27 @@
+// How many rows a copy asks for at once. A source serves no client while it reads a page, and one that has clients makes a copy wait
+// (reads/bulk-turns.ts). So pages shrink while answers take long, and grow while they do not. What the quickest answer took is the
+// network's, and does not count.
+const LEAST_BYTES = 32 << 10
+const MOST_BYTES = 512 << 10
+const FIRST_ROWS = 50
+const MOST_ROWS = 10_000
+/** More than the largest pages of all ranges take together, where nothing else is done. */
+const LONG_MS = 100
+const STEP = 1.1
+
+export class PageSize {
+  rows = FIRST_ROWS
+  #bytes = LEAST_BYTES
+  #quickestMs = Infinity
+
+  came(rows: number, bytes: number, tookMs: number): void {
+    this.#quickestMs = Math.min(this.#quickestMs, tookMs)
+    if (rows === 0) return
+    this.#bytes = tookMs - this.#quickestMs > LONG_MS ? Math.max(LEAST_BYTES, this.#bytes / STEP) : Math.min(MOST_BYTES, this.#bytes * STEP)
+    this.rows = Math.max(1, Math.min(MOST_ROWS, 4 * this.rows, Math.floor((this.#bytes * rows) / bytes)))
+  }
+
+  failed(): void {
+    this.rows = Math.max(1, this.rows >> 1)
+  }
+}

@@ -1,0 +1,58 @@
+// Digests of a range of SSTables, for a repair. They are read as the store reads, so that it makes no difference who has made a digest.
+import { type DigestOrder, type LeafDigest, digestRange } from "../../data/range-digest.ts"
+import { resolveTable } from "../../data/resolve-schema.ts"
+import type { TableDescriptor } from "../../data/schema.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { Disk } from "../../runtime/disk.ts"
+import { MemorySpace } from "../memtable/memory-space.ts"
+import { TombstoneSpace } from "../merge/range-tombstone-cache.ts"
+import { ReadRun } from "./read-run.ts"
+import { StoreCursor } from "./store-cursor.ts"
+import { BlockCache } from "../sstable/block-cache.ts"
+import { SSTable } from "../sstable/sstable.ts"
+import { TableStore } from "../tables/table-store.ts"
+
+const CACHE_BYTES = 4 << 20
+const TOMBSTONE_BYTES = 32 << 20
+/** Between looks at whether to stop. */
+const TURN_MS = 20
+
+export interface DigestSpec {
+  readonly table: TableDescriptor
+  /** Newest first. */
+  readonly paths: readonly string[]
+  readonly order: DigestOrder
+  readonly patienceMs: number
+}
+
+declare module "../../runtime/jobs.ts" {
+  interface JobSpecs {
+    digest: DigestSpec
+  }
+  interface JobResults {
+    digest: LeafDigest[] | null
+  }
+}
+
+/** Null: it takes longer than `patienceMs`. */
+export async function run({ table, paths, order, patienceMs }: DigestSpec, disk: Disk, signal: AbortSignal, clock: Clock): Promise<LeafDigest[] | null> {
+  const store = new TableStore(resolveTable(table), new MemorySpace(0), new TombstoneSpace(TOMBSTONE_BYTES))
+  const cache = new BlockCache(CACHE_BYTES)
+  const read = new ReadRun(Infinity)
+  const cursor = new StoreCursor(store.schema, order.range, null, (command, sink, isEnough) => {
+    read.begin(command, sink, isEnough)
+    read.run(store)
+  })
+  const begunMs = clock.monotonicMs()
+  let turnMs = begunMs
+  try {
+    for (const path of paths) store.sstables.push(SSTable.open(disk, 0, path, cache, null))
+    return await digestRange(cursor, store.schema, order, async () => {
+      if (clock.monotonicMs() - turnMs >= TURN_MS) turnMs = await clock.sleep(0).then(() => clock.monotonicMs())
+      signal.throwIfAborted()
+      return turnMs - begunMs < patienceMs
+    })
+  } finally {
+    for (const sstable of store.sstables) sstable.retire()
+  }
+}

@@ -1,0 +1,40 @@
+// A job's digests are those of a walk over the store.
+import { expect, test } from "vitest"
+import { digestRange } from "../../data/range-digest.ts"
+import { MAX_TOKEN, MIN_TOKEN } from "../../data/token.ts"
+import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
+import { COLUMN } from "../testing.ts"
+
+const TABLE = tableWith({ compaction: strategyOf("SizeTiered", { enabled: "false" }) })
+const MIDDLE = { high: 0, low: 0 }
+const HALF = { start: MIN_TOKEN, end: MIDDLE }
+const ORDER = { range: { start: MIN_TOKEN, end: MAX_TOKEN }, leaves: [HALF, { start: MIDDLE, end: MAX_TOKEN }], cut: 0 }
+
+/** Two files of about 250 KB and a memtable, which overlap. */
+async function filled(): Promise<StoreRig> {
+  const rig = await new StoreRig([TABLE], { options: { digestJobFromBytes: 400_000 } }).open()
+  for (const round of [1, 2, 3]) {
+    await rig.flush()
+    for (let row = 0; row < 1000; row++) rig.write(itemMutation(`k${row % 97}`, round, { kind: "value", clustering: row * round, column: COLUMN.a, value: "v".repeat(200) }))
+  }
+  return rig
+}
+
+test("of files and of what was in memory", async () => {
+  const rig = await filled()
+  const walked = await rig.settle(digestRange(rig.store.cursor(TABLE.id, ORDER.range, null), TABLE, ORDER, async () => true))
+  expect(walked).toHaveLength(2)
+  const made = await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 1000))
+  expect(structuredClone(made)).toEqual(structuredClone(walked))
+})
+
+test("a small range is declined, and nothing is flushed for it", async () => {
+  const rig = await filled()
+  expect(await rig.settle(rig.store.operations.digestFiles(TABLE.id, { range: HALF, leaves: [HALF], cut: 0 }, 1000))).toBe("declined")
+  expect(rig.store.stats(TABLE.id).sstables).toBe(2)
+})
+
+test("a job gives up when its time is over", async () => {
+  const rig = await filled()
+  expect(await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 0))).toBeNull()
+})
