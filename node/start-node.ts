@@ -148,7 +148,9 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
   }
   while (!parts.isStopped && !isKnown()) {
     const known = metadata.current().nodes.get(self)
-    if (metadata.isLeader && known !== undefined) {
+    // It has left.
+    if (known === undefined) return
+    if (metadata.isLeader) {
       try {
         await metadata.propose({ kind: "addresses", node: now })
         return
@@ -158,7 +160,7 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
       }
     }
     for (const target of othersOf(parts)) {
-      const answer = await askToJoin({ config, hostId: identity.hostId, network }, target)
+      const answer = await askToJoin({ config, hostId: identity.hostId, network, hasJoined: true }, target)
       if (answer.kind === "refused") throw new JoinRefusedError(answer.reason)
       if (answer.kind === "welcome") return metadata.install(answer.membership.state)
     }

@@ -305,7 +305,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink), writesSettled: () => local.writesSettled(), beginCopy: () => coordinator.beginCopy(),
     files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
-    isLeader: () => metadata.isLeader, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
+    isLeader: () => metadata.isLeader, needsLeaver: () => metadata.needsLeaver, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
     owesViews: () => views.pending > 0,
     owes: async () => [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
   })

@@ -1,6 +1,8 @@
 // What a move of ownership could lose, bring back or wait for without end: one test for each way.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { QUESTION } from "../../coordinator/views/scrub-messages.ts"
+import { askToJoin } from "../../node/members/join.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "./members.ts"
@@ -144,4 +146,43 @@ test("a node leaves although it never ceases to owe views something", async () =
   vi.spyOn(cluster.node(2).views, "pending", "get").mockReturnValue(1)
   await decommission(cluster, 2)
   expect(await rowsOf(cluster, 1, "by_v")).toEqual(firstRows(ROWS))
+})
+
+test.each([1, 2])("node %i of two leaves, and the other one votes", async (node) => {
+  const cluster = await start(2, 1, ROWS)
+  await decommission(cluster, node)
+  cluster.kill(3 - node)
+  await cluster.restart(3 - node)
+  await run(cluster, 3 - node, "CREATE TABLE ks.more (k int PRIMARY KEY)")
+  expect(await rowsOf(cluster, 3 - node, "t")).toEqual(firstRows(ROWS))
+})
+
+test("a node that has left is not taken for a new one when it tells its addresses", async () => {
+  const cluster = await start(3, 1, ROWS)
+  const { config, identity: { hostId } } = cluster.node(3).parts
+  await decommission(cluster, 3)
+  const asker = { config, hostId, network: cluster.node(2).parts.network, hasJoined: true }
+  expect(await cluster.wait(askToJoin(asker, "10.0.0.1"))).toMatchObject({ kind: "refused" })
+  expect(cluster.state.nodes).toHaveLength(2)
+})
+
+test("a scrub of dirty ranges does not wait for a node that was removed while it was asked", async () => {
+  const cluster = await start(4, 2, ROWS)
+  const { views, parts } = cluster.node(1)
+  const { id } = cluster.table("ks", "by_v")
+  await cluster.wait(views.dirty.mark(id, 1n))
+  cluster.node(4).parts.scrubber.messages.answer(QUESTION.dirty, () => new Promise(() => undefined))
+  void parts.dirtyWork.workOff(id)
+  await cluster.sleep(500)
+  await decommission(cluster, 4)
+  await cluster.simulation.run(() => views.dirty.views.length === 0, { maxMs: 60_000 })
+})
+
+test("cleanup may follow a join at once", async () => {
+  const cluster = await start(3, 1, ROWS)
+  void cluster.startNode(4)
+  await cluster.simulation.run(() => cluster.node(1).metadata.current().move?.step === "clean")
+  await operate(cluster, 1, "cleanup")
+  await untilMembers(cluster, 4)
+  expect(await rowsOf(cluster, 1, "t")).toEqual(firstRows(ROWS))
 })

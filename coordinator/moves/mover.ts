@@ -27,6 +27,8 @@ export interface MoverOptions extends CopierDeps {
   readonly liveness: Liveness
   /** This node leads the metadata log. */
   isLeader(): boolean
+  /** A node that is leaving has yet to hand over its vote on that log. */
+  needsLeaver(): boolean
   /** What this node has for others that are up: hints, logged batches. */
   owes(): Promise<boolean>
   owesViews(): boolean
@@ -115,7 +117,7 @@ export class Mover {
       return
     }
     const waitingFor = awaited(snapshot)
-    const isDone = waitingFor === null ? this.#isKnown(snapshot, move) : waitingFor.every((node) => move.done.includes(node))
+    const isDone = waitingFor === null ? this.#isKnown(snapshot, move) && !this.#options.needsLeaver() : waitingFor.every((node) => move.done.includes(node))
     if (isDone) this.#propose({ kind: "nextStep", move: move.epoch, from: move.step })
   }
 

@@ -100,7 +100,10 @@ export class DirtyWork {
     if (views.dirty.of(id).dirty === 0n) return true
     const view = this.#ready(id)
     if (view === null) return false
-    const goesOn = (): boolean => this.#ready(id) !== null
+    const ownersSince = (): number => metadata.current().placement(view.keyspace, 0, 0).since
+    const since = ownersSince()
+    // A whole move may come between two looks: whoever has left with it will never answer.
+    const goesOn = (): boolean => this.#ready(id) !== null && ownersSince() === since
     const claim = views.dirty.claim(id)
     if (claim.untold !== 0n) {
       log(`Sending the dirty ranges of ${view.keyspace}.${view.name} again`)

@@ -176,10 +176,10 @@ export async function joinRing(parts: MemberParts): Promise<void> {
   if (own.nextTokens === undefined) await begin(parts, "tokens", { ...own, tokens: parts.newTokens() })
 }
 
-/** What this node owns of a keyspace, for cleanup. Nothing may be removed while ownership moves. */
+/** What this node owns of a keyspace, for cleanup. Nothing may be removed while old owners take writes. */
 export function rangesToKeep({ self, metadata }: MemberParts, keyspace: string): readonly TokenRange[] {
   const snapshot = metadata.current()
-  if (snapshot.move !== null) throw new OperationError("Node is involved in cluster membership changes. Not safe to run cleanup.")
+  if (snapshot.move !== null && snapshot.move.step !== "clean") throw new OperationError("Node is involved in cluster membership changes. Not safe to run cleanup.")
   return ownedRanges(snapshot, keyspace, self)
 }
 

@@ -1,7 +1,8 @@
 // The one question that a node asks others by address alone: may I be, with this name and address, a member? A node with an empty data
 // directory asks it, and a member whose addresses have changed. Only the leader of the metadata takes nodes in; the others name it.
 //
-//   question  [ "join", the asker's descriptor as JSON, tokens, whether it is listed first, whose place it takes: an address or a host id, or "" ]
+//   question  [ "join", the asker's descriptor as JSON, tokens, whether it is listed first, whose place it takes: an address or a host id, or "",
+//               whether it has joined before ]
 //   answers   [ "welcome", number, metadata state as JSON ]
 //             [ "refused", reason ]                   asking again does not help
 //             [ "redirect", address:port ]            of the leader
@@ -39,6 +40,7 @@ export interface JoinQuestion {
   readonly tokens: number
   readonly isFirst: boolean
   readonly replaced: string
+  readonly hasJoined: boolean
 }
 
 export type JoinAnswer =
@@ -53,12 +55,14 @@ export interface Asker {
   readonly config: NodeConfig
   readonly hostId: string
   readonly network: JoinNetwork
+  /** It only tells its addresses, and must not be taken for a new node. */
+  readonly hasJoined?: boolean
 }
 
 /** Asks a node, and the one that it names. Never rejects. */
-export async function askToJoin({ config, hostId, network }: Asker, target: string): Promise<JoinAnswer> {
+export async function askToJoin({ config, hostId, network, hasJoined = false }: Asker, target: string): Promise<JoinAnswer> {
   const tokens = config.joinRing === false ? 0 : config.tokensPerNode
-  const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), tokens, isFirstSeed(config), config.replace ?? ""])
+  const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), tokens, isFirstSeed(config), config.replace ?? "", hasJoined])
   let asked = target
   for (let hops = 0; hops < MAX_HOPS; hops++) {
     const answer = await ask(network, asked, config.listenPort, question)
@@ -123,11 +127,11 @@ export async function whyNotBack(network: JoinNetwork, { hostId, epoch, age }: R
 export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
   const control = decodeControl(bytes)
   if (control === null || control[0] !== "join") return null
-  const [, text, tokens, isFirst, replaced] = control
+  const [, text, tokens, isFirst, replaced, hasJoined] = control
   try {
     const node = JSON.parse(String(text)) as NodeDescriptor
     const isComplete = typeof node.hostId === "string" && typeof node.listenAddress === "string" && node.listenPort > 0 && Number.isInteger(tokens) && Number(tokens) >= 0
-    return isComplete ? { node, tokens: Number(tokens), isFirst: isFirst === true, replaced: typeof replaced === "string" ? replaced : "" } : null
+    return isComplete ? { node, tokens: Number(tokens), isFirst: isFirst === true, replaced: typeof replaced === "string" ? replaced : "", hasJoined: hasJoined === true } : null
   } catch {
     return null
   }
@@ -198,6 +202,7 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
     const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
     return leader === undefined ? ["later", "no node leads the cluster at the moment"] : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
   }
+  if (known === undefined && question.hasJoined) return ["refused", "This node has left the cluster, and does not come back with what it had"]
   if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
   // An earlier attempt to take the same place, whose disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) return giveUp(host, rival)

@@ -21,7 +21,7 @@ import { EpochWatch } from "./epoch-watch.ts"
 import { MetadataLease } from "./metadata-lease.ts"
 import { type Proposal, applyCommitted, applyEntry, logStart } from "./metadata-entry.ts"
 import { Proposals } from "./proposals.ts"
-import { chooseVoters } from "../raft/choose-voters.ts"
+import { chooseVoters, neededLeaver } from "../raft/choose-voters.ts"
 import type { LogFile } from "../raft/log-file.ts"
 import { LogReplica } from "../raft/log-replica.ts"
 import type { RaftMessage, RaftPulse } from "../raft/raft-messages.ts"
@@ -120,6 +120,11 @@ export class MetadataService implements ClusterMetadata {
   /** It leads, and has applied whatever was committed before. */
   get isLeader(): boolean {
     return this.#replica.raft.isReadyLeader && this.#state.epoch === this.#replica.raft.commit
+  }
+
+  /** Without a node that is leaving nothing could be committed any more. */
+  get needsLeaver(): boolean {
+    return [this.#state.voters, this.voters].some((voters) => neededLeaver(voters, this.#state.nodes) !== undefined)
   }
 
   current(): Snapshot {

@@ -16,13 +16,20 @@ export interface Electorate {
   isCaughtUp(node: number): boolean
 }
 
+/** A voter that is about to leave, and without which the others are no majority. It hands its vote over while it is still a member. */
+export function neededLeaver(voters: readonly number[], members: readonly NodeDescriptor[]): number | undefined {
+  return voters.length > 2 ? undefined : members.find(({ node, state }) => state === "leaving" && voters.includes(node))?.node
+}
+
 /** The voters after the next change, which adds or removes one; null: all is as it should be, or must wait. */
 export function chooseVoters({ self, voters, members, goneMs, isCaughtUp }: Electorate): readonly number[] | null {
   const without = (node: number): readonly number[] => voters.filter((other) => other !== node)
   const removed = voters.find((voter) => !members.some(({ node }) => node === voter))
   if (removed !== undefined) return without(removed)
-  const isReady = ({ node }: NodeDescriptor): boolean => !voters.includes(node) && goneMs(node) === 0 && isCaughtUp(node)
+  const isReady = ({ node, state }: NodeDescriptor): boolean => !voters.includes(node) && state !== "leaving" && goneMs(node) === 0 && isCaughtUp(node)
   const candidates = members.filter(isReady)
+  const leaving = neededLeaver(voters, members)
+  if (leaving !== undefined) return voters.length > 1 ? without(leaving) : candidates[0] === undefined ? null : [leaving, candidates[0].node]
   const gone = voters.find((voter) => voter !== self && goneMs(voter) > GONE_MS)
   if (gone !== undefined && candidates.length > 0) return without(gone)
   const wanted = Math.min(MAX_VOTERS, members.length - 1 + (members.length % 2))
