@@ -6,32 +6,36 @@ import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { Environment } from "../../simulation/environment.ts"
 import { JOBS, startOperation } from "./members.ts"
+import { pick } from "./random-views.ts"
 
 const REPEAT_MS = 1000
 const FAULTS = 8
 
 export class MembershipChanges {
   cluster!: SimulatedCluster
-  /** What was done, for whoever reads a failure. */
   readonly done: string[] = []
+  faults = 0
   readonly #environment: Environment
+  readonly #keyspace: string
   /** Those that are to run. */
   readonly #machines: Set<number>
   readonly #emptied = new Set<number>()
   #newest: number
   #copies: number
 
-  private constructor(environment: Environment) {
+  private constructor(environment: Environment, keyspace: string) {
+    this.#keyspace = keyspace
     this.#environment = environment
     this.#machines = new Set(environment.nodes)
     this.#newest = environment.nodes.length
     this.#copies = environment.knobs.copies
   }
 
-  static async start(environment: Environment): Promise<MembershipChanges> {
-    const changes = new MembershipChanges(environment)
+  /** `keyspace`: whose replication is changed. */
+  static async start(environment: Environment, keyspace: string, config: Partial<NodeConfig> = {}): Promise<MembershipChanges> {
+    const changes = new MembershipChanges(environment, keyspace)
     const configure = (machine: number): Partial<NodeConfig> => ({
-      tokensPerNode: environment.seed % 2 === 0 ? 1 : 3, seeds: [...changes.#machines].map(addressOf),
+      ...config, tokensPerNode: environment.seed % 2 === 0 ? 1 : 3, seeds: [...changes.#machines].map(addressOf),
       ...(changes.#emptied.has(machine) ? { replace: addressOf(machine), begin: false } : {}),
     })
     changes.cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
@@ -40,6 +44,14 @@ export class MembershipChanges {
 
   get isWhole(): boolean {
     return [...this.#machines].every((machine) => this.cluster.isRunning(machine))
+  }
+
+  /** The error, with what was done and where the cluster stands. */
+  explained(error: unknown): unknown {
+    const { move, voters, nodes } = this.cluster.state
+    const members = nodes.map(({ node, state }) => `${node} ${state}`)
+    if (error instanceof Error) error.message += `\nafter ${this.done.join(", ")}: ${JSON.stringify({ move, voters, members })}`
+    return error
   }
 
   /** One change, to its end. */
@@ -86,6 +98,7 @@ export class MembershipChanges {
     for (let left = FAULTS; left > 0 && goesOn(); left--) {
       await simulation.clock.sleep(random.float() * 1500)
       const machine = pick(random, [...this.#machines])
+      this.faults++
       if (random.below(2) === 0) cluster.partition([machine], [...this.#machines].filter((other) => other !== machine))
       else if (simulation.isRunning(machine)) cluster.kill(machine)
       await simulation.clock.sleep(random.float() * 2500)
@@ -103,7 +116,7 @@ export class MembershipChanges {
     await this.#until(() => isAnswered, async () => {
       const machine = pick(random, [...this.#machines])
       if (!cluster.isRunning(machine)) return
-      await cluster.client(machine).query(`ALTER KEYSPACE ks WITH replication = ${text}`)
+      await cluster.client(machine).query(`ALTER KEYSPACE ${this.#keyspace} WITH replication = ${text}`)
       isAnswered = true
     })
   }
@@ -145,8 +158,4 @@ function ignoreRefusal(error: unknown): void {
 
 function addressOf(machine: number): string {
   return `10.0.0.${machine}`
-}
-
-export function pick<T>(random: Random, of: readonly T[]): T {
-  return of[random.below(of.length)] as T
 }

@@ -11,7 +11,8 @@ import { type Operation, whyNotLinearizable } from "../../simulation/checkers/li
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { ClientResult } from "../../simulation/simulated-client.ts"
 import { rowsOf, run } from "./members.ts"
-import { MembershipChanges, pick } from "./membership-changes.ts"
+import { MembershipChanges } from "./membership-changes.ts"
+import { pick } from "./random-views.ts"
 import { forSeeds } from "./seeds.ts"
 
 const KEYS = [0, 1, 2, 3, 4, 5]
@@ -106,7 +107,7 @@ class Clients {
 }
 
 forSeeds("nothing is lost while members change", "cluster-tests/simulated/membership-histories.test.ts", 2, async (_seed, environment) => {
-  const changes = await MembershipChanges.start(environment)
+  const changes = await MembershipChanges.start(environment, "ks")
   const { cluster } = changes
   const { clock, random } = cluster.simulation
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`)
@@ -138,9 +139,6 @@ forSeeds("nothing is lost while members change", "cluster-tests/simulated/member
     const { node } = pick(random, cluster.running)
     expect(await rowsOf(cluster, node, "by_v", CONSISTENCY.one), "law 3").toEqual(await rowsOf(cluster, node, "t", CONSISTENCY.all))
   } catch (error) {
-    const { move, voters, nodes } = cluster.state
-    const members = nodes.map(({ node, state }) => `${node} ${state}`)
-    if (error instanceof Error) error.message += `\nafter ${changes.done.join(", ")}: ${JSON.stringify({ move, voters, members })}`
-    throw error
+    throw changes.explained(error)
   }
 })

@@ -24,15 +24,19 @@ export function sorted(rows: readonly ModelRow[]): string[] {
   return rows.map((row) => JSON.stringify(row, Object.keys(row).sort())).sort()
 }
 
-/** Lets time pass until all views are built, and no entry or hint is owed. */
-export async function delivered(cluster: SimulatedCluster): Promise<void> {
-  const isDone = (): boolean => cluster.running.every(({ node, views, hints, metadata }) => {
+/** All views are built, and no entry or hint is owed. */
+export function isDelivered(cluster: SimulatedCluster): boolean {
+  return cluster.isWhole && cluster.running.every(({ parts: { self }, views, hints, metadata }) => {
     const { schemaDescriptor, viewBuilds } = metadata.current()
     const all = schemaDescriptor.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view !== null)
-    const hasHints = cluster.running.some((peer) => hints.pendingBytes(peer.node) > 0)
-    return views.pending === 0 && !hasHints && all.every(({ id }) => viewBuilds.get(id)?.get(node) === "SUCCESS")
+    const hasHints = cluster.running.some((peer) => hints.pendingBytes(peer.parts.self) > 0)
+    return views.pending === 0 && !hasHints && all.every(({ id }) => viewBuilds.get(id)?.get(self) === "SUCCESS")
   })
-  for (let passedMs = 0; !cluster.isWhole || !isDone(); passedMs += 200) {
+}
+
+/** Lets time pass until that is so. */
+export async function delivered(cluster: SimulatedCluster): Promise<void> {
+  for (let passedMs = 0; !isDelivered(cluster); passedMs += 200) {
     if (passedMs > 120_000) throw new Error("views are still being built, or something is still owed")
     await cluster.sleep(200)
   }
