@@ -138,7 +138,8 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
   const endMs = clock.monotonicMs() + RUN_MS
   let acknowledged = 0
   const client = async (own: Random): Promise<void> => {
-    while (clock.monotonicMs() < endMs) {
+    // Where faults have refused nearly every write there is too little to check yet.
+    while (clock.monotonicMs() < endMs + (acknowledged > 5 ? 0 : 120_000)) {
       await clock.sleep(own.float() * 150)
       const node = nodes[own.below(nodes.length)] as number
       if (!cluster.isRunning(node)) continue
@@ -172,7 +173,7 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
       }
     }
   }
-  await cluster.wait(Promise.all([client(random.child("1")), client(random.child("2")), nemesis(random.child("nemesis"))]))
+  await cluster.wait(Promise.all([client(random.child("1")), client(random.child("2")), nemesis(random.child("nemesis")).then(() => cluster.heal())]))
   await environment.settle(cluster, 30_000)
   // Read repair of the base gives every replica every write; the views must follow by themselves.
   await rows(cluster, 1, "SELECT * FROM app.base")
