@@ -6,7 +6,7 @@
 //   write   updates that move rows between ten groups: under a plain view, and under aggregates whose figures all replicas keep
 //   read    the aggregates of one group of --rows rows: from the view, and by scanning
 //   jobs    refreshes and the background scrub of 10,000 rows; by itself, since other views would be scrubbed as well
-//   plain   reads of one row from a view and from its table
+//   plain   reads of one row from a view, from its table, and from a table that has the view's primary key
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Client, types } from "cassandra-driver"
@@ -84,9 +84,11 @@ class ViewsBench {
 
   async plain(): Promise<void> {
     await this.#createChecked("looked", "")
+    await this.#client.execute("CREATE TABLE bench.twin (id text, other text, a text, b text, PRIMARY KEY (other, id))")
+    await this.#fillChecked("twin")
     for (let round = 0; round <= this.#rounds; round++) {
-      for (const [what, table] of [["table", "looked"], ["view", "looked_view"]]) {
-        const query = `SELECT * FROM bench.${table} WHERE ${what === "view" ? "other" : "id"} = ?`
+      for (const [what, table] of [["table", "looked"], ["table with the view's key", "twin"], ["view", "looked_view"]]) {
+        const query = `SELECT * FROM bench.${table} WHERE ${what === "table" ? "id" : "other"} = ?`
         const load = (): Promise<LoadResult> => this.#load(query, `k${CHECKED_ROWS}`, this.#nodes.length === 1 ? 300_000 : 30_000, 9, 64)
         await (round === 0 ? load() : this.#many(`read of one row of a ${what}`, load))
       }
@@ -111,8 +113,12 @@ class ViewsBench {
   /** A table, and a view of it that has one row in each partition, too. */
   async #createChecked(name: string, options: string): Promise<void> {
     await this.#client.execute(`CREATE TABLE bench.${name} (id text PRIMARY KEY, other text, a text, b text)`)
-    await this.#load(`INSERT INTO bench.${name} (id, other, a, b) VALUES (?, ?, ?, ?)`, `s${CHECKED_ROWS},s${CHECKED_ROWS},b34,b34`, CHECKED_ROWS, 9, 32)
+    await this.#fillChecked(name)
     await this.#createViews([[`${name}_view`, `* FROM bench.${name} PRIMARY KEY (other, id) ${options}`]])
+  }
+
+  #fillChecked(name: string): Promise<LoadResult> {
+    return this.#load(`INSERT INTO bench.${name} (id, other, a, b) VALUES (?, ?, ?, ?)`, `s${CHECKED_ROWS},s${CHECKED_ROWS},b34,b34`, CHECKED_ROWS, 9, 32)
   }
 
   /** Each a name and what follows SELECT. Resolves when all nodes have built them. */

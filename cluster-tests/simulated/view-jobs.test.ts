@@ -37,6 +37,7 @@ test("verify names each wrong row of each replica once; PRUNE takes the ghosts, 
   expect(await session.status()).toMatchObject({
     mismatches_ghost: 6, mismatches_stale: 3, mismatches_missing: 3, last_full_scrub: expect.any(Number),
   })
+  expect(session.metric(2, "mismatches_total"), "missing, ghost, stale, hiding").toEqual([1, 2, 1, 0])
 })
 
 test("WHERE goes by the key of the view or of the base table", async () => {

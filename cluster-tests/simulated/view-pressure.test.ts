@@ -68,8 +68,13 @@ test("writes under a slow view are throttled, then refused, on every node; other
     await expect(timed(write)).rejects.toThrow(OverloadedError)
   }
   expect(await timed("INSERT INTO k.plain (p) VALUES (1)")).toBeLessThan(50)
+  const backlog = ["backlog_bytes", "oldest_obligation_age_seconds"]
+  for (const name of [...backlog, "pressure_ratio"]) expect(session.metric(1, name)?.[0], name).toBeGreaterThanOrEqual(1)
+  expect(session.metric(3, "throttled_writes_total")?.[0]).toBeGreaterThan(0)
+  expect(session.metric(3, "refused_writes_total")).toEqual([3])
   feed()
   await session.run("WAIT FOR VIEW k.v")
+  for (const name of backlog) expect(session.metric(1, name), name).toEqual([0])
   expect(await session.shown("v")).toHaveLength(times.length)
   // An owner that is down makes no pressure.
   session.cluster.kill(3)

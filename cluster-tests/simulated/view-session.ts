@@ -4,6 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { decodeValue } from "../../data/types/type-operations.ts"
 import type { Answer } from "../../node/admin/operations.ts"
+import { viewStatusFamilies } from "../../node/views/view-metrics.ts"
 import { compileStatement } from "../../cql/compile.ts"
 import type { WritePlan } from "../../cql/plan.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
@@ -64,6 +65,10 @@ export class ViewSession {
   }
   status(): Promise<Values> {
     return this.one("SELECT * FROM system_views.view_status WHERE keyspace_name = 'k' AND view_name = 'v'")
+  }
+  /** The samples of `belvedere_view_NAME` on a node. */
+  metric(node: number, name: string): number[] | undefined {
+    return viewStatusFamilies(this.cluster.node(node).parts.system).find((family) => family.name === `belvedere_view_${name}`)?.samples.map(({ value }) => value)
   }
   job(id: unknown): Promise<Values> {
     return this.one(`SELECT * FROM system_views.view_jobs WHERE keyspace_name = 'k' AND view_name = 'v' AND job_id = '${id}'`)
