@@ -8,7 +8,8 @@ services:
       CASSANDRA_CLUSTER_NAME: compose
     networks: [belvedere]
     volumes: ["data1:/var/lib/cassandra"]
-    ports: ["9042:9042"]
+    # For this machine only: nobody is asked for a password.
+    ports: ["127.0.0.1:9042:9042"]
   node2:
     <<: *node
     volumes: ["data2:/var/lib/cassandra"]

@@ -121,6 +121,15 @@ test("a script that fails is told, and clients are not served", async () => {
   expect(lines.join("\n")).not.toContain("/0.0.0.0:9042")
 })
 
+test("a node that waits for its seeds can be stopped", async () => {
+  const container = await new GenericContainer(IMAGE).withExposedPorts(9042, ...OTHER_PORTS).withEnvironment({ CASSANDRA_SEEDS: "127.0.0.9" })
+    .withWaitStrategy(Wait.forLogMessage("JOINING: waiting for")).start()
+  const engine = (...words: string[]) => promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", [...words, container.getId()])
+  onTestFinished(async () => void (await engine("rm", "--force", "--volumes")))
+  await engine("stop", "-t", "30")
+  expect((await engine("inspect", "--format", "{{.State.ExitCode}}")).stdout).toBe("143\n")
+})
+
 test("several nodes in one container", async () => {
   const container = await new GenericContainer(IMAGE)
     .withEnvironment({ BELVEDERE_NODES: "2", CASSANDRA_BROADCAST_RPC_ADDRESS: "127.0.0.1" }).withCommand(["--broadcast-native-port", "19042"])

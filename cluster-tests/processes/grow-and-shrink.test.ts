@@ -3,7 +3,7 @@
 //
 //   GROW_TO=6 GROW_ROWS=200000 npx vitest run cluster-tests/processes/grow-and-shrink.test.ts
 import { Client, types } from "cassandra-driver"
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
@@ -52,8 +52,12 @@ function insert(client: Client, id: number): Promise<unknown> {
 }
 
 /** After a cleanup each node's files have the keys that the driver says it owns, and no others. */
-async function expectPlaced(client: Client, nodes: number): Promise<void> {
-  await expect.poll(() => client.hosts.length, { timeout: 60_000 }).toBe(nodes)
+async function expectPlaced(contactPoint: string, nodes: number): Promise<void> {
+  // A new one: this driver keeps a keyspace's replicas when the ring changes.
+  const client = new Client({ contactPoints: [contactPoint], localDataCenter: "datacenter1" })
+  onTestFinished(() => client.shutdown())
+  await client.connect()
+  expect(client.hosts.length).toBe(nodes)
   for (const host of client.hosts.values()) {
     const address = host.address.split(":")[0] as string
     expect(await belvedere("nodetool", "-h", address, "cleanup", "ks", "still")).toMatchObject({ code: 0 })
@@ -88,7 +92,7 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
     await Promise.all(STILL_KEYS.map((key) => client.execute("INSERT INTO ks.still (k) VALUES (?)", [key], { consistency: types.consistencies.all })))
     load = new Load(client)
     for (let node = 4; node <= MOST; node++) await cluster("add")
-    if (IS_WHOLE) await expectPlaced(client, MOST)
+    if (IS_WHOLE) await expectPlaced(first, MOST)
     for (let node = 2; node <= MOST - 2; node++) await cluster("remove", `node${node}`)
     await load.end()
     expect(load.errors).toEqual([])
@@ -97,7 +101,7 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
       const rows = async (table: string): Promise<string[]> =>
         (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()).sort()
       await expect.poll(() => rows("by_v"), { timeout: 60_000, interval: 1000 }).toEqual(await rows("t"))
-      await expectPlaced(client, 3)
+      await expectPlaced(first, 3)
     }
     const { rowLength } = await client.execute("SELECT id FROM ks.t", [], { consistency: types.consistencies.all })
     expect(rowLength).toBe(load.written)

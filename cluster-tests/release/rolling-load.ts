@@ -1,0 +1,50 @@
+// A driver with its default policies, TLS and a password, whose load goes on while three nodes are restarted in turn.
+import { readFileSync } from "node:fs"
+import { Client, types } from "cassandra-driver"
+import { expect, onTestFinished } from "vitest"
+import type { Certificates } from "../../runtime/testdata/certificates.ts"
+
+const PATIENT = { timeout: 120_000 }
+
+/** A node's options for passwords, and TLS on every link. */
+export function securedBy({ server, authority }: Pick<Certificates, "server" | "authority">): string[] {
+  const stores = `keystore: ${server}, truststore: ${authority}`
+  return [
+    "--authenticator", "PasswordAuthenticator", "--authorizer", "CassandraAuthorizer", "--default-superuser",
+    "--client-encryption-options", `{enabled: true, ${stores}}`, "--server-encryption-options", `{internode_encryption: all, ${stores}}`,
+  ]
+}
+
+/** No request may fail, and every write is read back. `restart` resolves when the node serves clients again. */
+export async function restartUnderLoad(contactPoint: string, { authority }: Certificates, restart: (node: number) => Promise<unknown>): Promise<void> {
+  const client = new Client({
+    contactPoints: [contactPoint], localDataCenter: "datacenter1", credentials: { username: "cassandra", password: "cassandra" },
+    sslOptions: { ca: readFileSync(authority), checkServerIdentity: () => undefined },
+    // A driver sends a request again after a broken connection only if it is told that this is safe.
+    queryOptions: { consistency: types.consistencies.quorum, prepare: true, isIdempotent: true },
+  })
+  onTestFinished(() => client.shutdown())
+  await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+  const failures: string[] = []
+  let count = 0
+  let isDone = false
+  const load = Array.from({ length: 8 }, async (_, k) => {
+    while (!isDone && failures.length < 20) {
+      const v = count++
+      await client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, v])
+        .then(async () => expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k])).first()["v"]).toBe(v))
+        .catch((error: unknown) => failures.push(String(error)))
+    }
+  })
+  for (const node of [1, 2, 3]) {
+    await restart(node)
+    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), PATIENT).toEqual([true, true, true])
+    const before = count
+    await expect.poll(() => count > before + 200 || failures.length > 0, PATIENT).toBe(true)
+  }
+  isDone = true
+  await Promise.all(load)
+  console.log(`reported: ${2 * count} requests during a rolling restart, ${failures.length} failed`)
+  expect(failures).toEqual([])
+}
