@@ -89,6 +89,9 @@ class Worker {
   /** Rows of its own table: whether they are there; null: nobody was told. */
   readonly rows = new Map<number, boolean | null>()
   #next = 1
+  /** Rows written while a TRUNCATE had no answer, its node having died, with the epoch that they were written at: it may come after them. */
+  readonly besideTruncate = new Map<number, number>()
+  #openTruncates = 0
 
   constructor(cluster: SimulatedCluster, node: number) {
     this.cluster = cluster
@@ -124,6 +127,7 @@ class Worker {
     } else if (kind < 3) await this.#truncate()
     else {
       this.rows.set(number, null)
+      if (this.#openTruncates > 0) this.besideTruncate.set(number, this.cluster.node(this.node).metadata.current().epoch)
       const written = await this.#told(`INSERT INTO ks.own${this.node} (id) VALUES (${number})`)
       this.rows.set(number, written === true ? true : null)
     }
@@ -132,7 +136,9 @@ class Worker {
   async #truncate(): Promise<void> {
     const before = [...this.rows]
     for (const [id] of before) this.rows.set(id, null)
+    this.#openTruncates++
     const truncated = await this.#told(`TRUNCATE ks.own${this.node}`)
+    this.#openTruncates--
     // A row of which nobody was told may still be on its way.
     for (const [id, isThere] of before) this.rows.set(id, truncated === null || isThere === null ? null : isThere && !truncated)
   }
@@ -180,7 +186,9 @@ forSeeds("what is said about schema changes stays true", "cluster-tests/simulate
   for (const { metadata } of cluster.running) expect(metadata.current().schema.version).toBe(cluster.running[0]!.metadata.current().schema.version)
   // Law 1.
   const names = new Set(cluster.state.schema.keyspaces[0]!.tables.map(({ name }) => name))
-  for (const { node, tables, rows } of workers) {
+  for (const { node, tables, rows, besideTruncate } of workers) {
+    const { truncationEpoch } = cluster.table("ks", `own${node}`).descriptor
+    for (const [id, epoch] of besideTruncate) if (rows.get(id) === true && epoch < truncationEpoch) rows.set(id, null)
     for (const [name, isThere] of tables) if (isThere !== null) expect(names.has(name), `${name}, seed ${seed}`).toBe(isThere)
     const found = await cluster.wait(cluster.client(node).query(`SELECT id FROM ks.own${node}`, { consistency: CONSISTENCY.all, pageSize: 10_000 }))
     const ids = new Set(found.rows.map(([id]) => id!.readInt32BE(0)))
