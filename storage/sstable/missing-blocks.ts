@@ -35,10 +35,20 @@ export async function warm(sstables: readonly SSTable[], tokenHigh: number, toke
     await bringIn((into) => {
       for (const sstable of sstables) sstable.missingIndex(tokenHigh, tokenLow, into)
     })
-    await Promise.all(sstables.map((sstable) => new Promise<void>((resolve) => sstable.warm(tokenHigh, tokenLow, rows, resolve))))
+    const densities = sstables.map((sstable) => densityAt(sstable, tokenHigh * 2 ** 32 + (tokenLow >>> 0)))
+    const all = densities.reduce((sum, density) => sum + density, 0)
+    // Twice its share: rows may lie in several files.
+    const rowsOf = (index: number): number => (all === 0 ? rows : rows * Math.min(1, (2 * (densities[index] as number)) / all))
+    await Promise.all(sstables.map((sstable, index) => new Promise<void>((resolve) => sstable.warm(tokenHigh, tokenLow, rowsOf(index), resolve))))
   } catch (error) {
     if (!(error instanceof DiskError) && !(error instanceof CorruptFileError)) throw error
   }
+}
+
+/** Rows for each token, about. */
+function densityAt({ statistics: { firstToken, lastToken, rows, partitions } }: SSTable, token: number): number {
+  const [first, last] = [Number(firstToken), Number(lastToken)]
+  return token < first || token > last ? 0 : Math.max(rows, partitions) / (last - first + 1)
 }
 
 function loadAll(missing: readonly MissingBlock[]): Promise<void> {
