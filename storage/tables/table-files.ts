@@ -33,12 +33,12 @@ export class TableFiles {
     this.#ingests = new Ingests(state, this.#files, this.#background)
   }
 
-  /** Flushes what the table's memtable holds now, and what is on its way. */
   /** Aborted when the store is closed. */
   get closing(): AbortSignal {
     return this.#background.signal
   }
 
+  /** Flushes what the table's memtable holds now, and what is on its way. */
   flush(table: TableStore): Promise<void> {
     return this.#flushes.flush(table)
   }
