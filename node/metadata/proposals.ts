@@ -87,7 +87,8 @@ export class Proposals {
       const waitedMs = clock.monotonicMs() - sinceMs
       const { silent, all } = silentVoters(MINORITY_MS)
       if (waitedMs >= MINORITY_MS && (all - silent.length) * 2 <= all) {
-        throw new MetadataUnavailableError(`Schema and topology changes need a majority of the ${all} nodes that order them. Not heard of: ${silent.join(", ")}. Nothing has changed`)
+        const needed = all === 1 ? "the node that orders them" : `a majority of the ${all} nodes that order them`
+        throw new MetadataUnavailableError(`Schema and topology changes need ${needed}. Not heard of: ${silent.join(", ")}. Nothing has changed`)
       }
       if (waitedMs >= LEADER_MS) throw new MetadataUnavailableError("The nodes that order schema and topology changes have agreed on no leader in time. Nothing has changed")
       if (answer === null) continue

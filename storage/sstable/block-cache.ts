@@ -67,6 +67,8 @@ class Slab {
 }
 
 export class BlockCache {
+  /** See ReadAhead. */
+  readonly spareWindows: Buffer[] = []
   readonly #capacityBytes: number
   readonly #slabBytes: number
   readonly #mostFree: number
@@ -118,6 +120,13 @@ export class BlockCache {
     return this.#staging.subarray(0, size)
   }
   #staging = Buffer.alloc(0)
+
+  /** Room for reads whose bytes nobody looks at, any number at once. */
+  discarded(size: number): Buffer {
+    if (this.#discarded.length < size) this.#discarded = Buffer.allocUnsafeSlow(size)
+    return this.#discarded.subarray(0, size)
+  }
+  #discarded = Buffer.alloc(0)
 
   get<Block extends CachedBlock>(file: CachedFile<Block>, index: number): Block | null {
     const entry = file.entries.get(index)

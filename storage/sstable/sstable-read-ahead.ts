@@ -10,14 +10,17 @@ const MOST_BYTES = 256 << 10
 const NO_BYTES = Buffer.alloc(0)
 const MOST_SPARE = 32
 
-/** Windows of walks that have ended. A scan is many walks, and V8 collects its whole heap for each 64 MiB of new buffers. */
-const spare: Buffer[] = []
-
 export class ReadAhead {
   #window: Buffer = NO_BYTES
   #from = 0
   #to = 0
   #bytes = FIRST_BYTES
+  readonly #spare: Buffer[]
+
+  /** `spare`: windows of walks that have ended. A scan is many walks, and V8 collects its whole heap for each 64 MiB of new buffers. */
+  constructor(spare: Buffer[] = []) {
+    this.#spare = spare
+  }
 
   /** The bytes [at, at + size) if the window has them, else null. Valid until the next `fill`. */
   get(at: number, size: number): Buffer | null {
@@ -28,7 +31,7 @@ export class ReadAhead {
   /** Reads on from `at`, at least `size` bytes unless the file ends, and returns the first `size`. */
   fill(file: ReadFile, at: number, size: number): Buffer {
     const bytes = Math.max(size, Math.min(this.#bytes, file.size - at))
-    if (this.#window === NO_BYTES) this.#window = spare.pop() ?? NO_BYTES
+    if (this.#window === NO_BYTES) this.#window = this.#spare.pop() ?? NO_BYTES
     if (this.#window.length < bytes) this.#window = Buffer.allocUnsafeSlow(bytes)
     const count = readNowAt(file, this.#window.subarray(0, bytes), at)
     this.#from = at
@@ -39,7 +42,7 @@ export class ReadAhead {
 
   /** The walk has ended: what `get` and `fill` have returned is void. */
   release(): void {
-    if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && spare.length < MOST_SPARE) spare.push(this.#window)
+    if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && this.#spare.length < MOST_SPARE) this.#spare.push(this.#window)
     this.#window = NO_BYTES
     this.#from = this.#to = 0
   }

@@ -285,7 +285,7 @@ export class SSTableCursor implements PartitionCursor {
   readonly #sstable: SSTable
   readonly #table: TableSchema
   readonly #source: SSTableSource
-  readonly #ahead = new ReadAhead()
+  readonly #ahead: ReadAhead
   #loaded: SSTableBlock | null = null
   #loadedIndex = -1
   /** The current partition's header is this one of the block. */
@@ -296,6 +296,7 @@ export class SSTableCursor implements PartitionCursor {
     this.#sstable = sstable
     this.#table = table
     this.#source = new SSTableSource(null)
+    this.#ahead = sstable.readAhead()
   }
 
   seek(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): boolean {

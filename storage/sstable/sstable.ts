@@ -20,13 +20,11 @@ import { FilterBlock, SSTableFilter } from "./sstable-filter.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
 import { IndexBlock } from "./sstable-index-block.ts"
 import { SSTableIndex } from "./sstable-index.ts"
-import type { ReadAhead } from "./sstable-read-ahead.ts"
+import { ReadAhead } from "./sstable-read-ahead.ts"
 import { type Sections, type Steps, readSections } from "./sstable-sections.ts"
 
 const LEAST_WARM_BYTES = 64 << 10
 const MOST_WARM_BYTES = 2 << 20
-/** Where all reads go whose bytes nobody looks at. */
-let discarded: Buffer | undefined
 
 type BlockKind = "data" | "index" | "filter"
 
@@ -111,6 +109,11 @@ export class SSTable {
     return false
   }
 
+  /** For a walk, which releases it at its end. */
+  readAhead(): ReadAhead {
+    return new ReadAhead(this.#cache.spareWindows)
+  }
+
   /** The block from the cache, or read now; `ahead` is what a walk has read ahead. Throws CorruptFileError, DiskError. */
   block(index: number, ahead: ReadAhead | null = null): SSTableBlock {
     return this.#cache.get(this.#blocks, index) ?? this.#readNow(index, ahead)
@@ -154,7 +157,7 @@ export class SSTable {
     const wanted = (rows * this.bytes) / Math.max(this.statistics.rows, this.statistics.partitions)
     const bytes = Math.min(Math.max(Math.ceil(wanted), LEAST_WARM_BYTES), MOST_WARM_BYTES, this.bytes - offset)
     this.#reading++
-    this.#file.read((discarded ??= Buffer.allocUnsafeSlow(MOST_WARM_BYTES)).subarray(0, bytes), offset, () => {
+    this.#file.read(this.#cache.discarded(bytes), offset, () => {
       this.#reading--
       if (this.#isRetired && this.#reading === 0) this.#file.close()
       done()
