@@ -2,6 +2,7 @@
 import { expect, test } from "vitest"
 import { digestRange } from "../../data/range-digest.ts"
 import { MAX_TOKEN, MIN_TOKEN } from "../../data/token.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
 import { COLUMN } from "../testing.ts"
 
@@ -37,4 +38,11 @@ test("a small range is declined, and nothing is flushed for it", async () => {
 test("a job gives up when its time is over", async () => {
   const rig = await filled()
   expect(await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 0))).toBeNull()
+})
+
+test("a store that closes meanwhile is not taken for a bug", async () => {
+  const rig = await filled()
+  const outcome = rig.store.operations.digestFiles(TABLE.id, ORDER, 1000).catch(kindOfError)
+  await rig.settle(rig.store.close())
+  expect(await rig.settle(outcome)).toBe("expected")
 })

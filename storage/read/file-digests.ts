@@ -12,14 +12,21 @@ import type { TableStore } from "../tables/table-store.ts"
 
 import type {} from "./digest-job.ts"
 
+/** A node may stop in the middle of a repair: that is no bug. */
+class StoreClosingError extends Error {
+  override readonly name = "StoreClosingError"
+}
+
 /** See FileDigests. */
 export async function digestFiles({ jobs, options }: StoreState, files: TableFiles, table: TableStore, order: DigestOrder, patienceMs: number): ReturnType<FileDigests["digestFiles"]> {
   try {
+    files.closing.throwIfAborted()
     // Withheld deletions are in no file.
     if (table.withheld.all.length > 0 || table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes) return "declined"
     await files.flush(table)
     return await files.withFiles(table, (paths) => jobs.run("digest", { table: table.schema.descriptor, paths, order, patienceMs }, files.closing))
   } catch (error) {
+    if (error === files.closing.reason) throw new StoreClosingError("the store is being closed")
     if (kindOfError(error) !== "expected" || files.closing.aborted) throw error
     return "declined"
   }
