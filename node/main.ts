@@ -1,12 +1,13 @@
 // The command line. Heavy modules are loaded by the command that needs them.
 import { existsSync } from "node:fs"
-import { isIP, isIPv4 } from "node:net"
+import { isIP } from "node:net"
 import { Command, InvalidArgumentError, Option } from "commander"
 import { DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
 import { type GuardrailSettings, parseGuardrail } from "../coordinator/guardrails/guardrail-settings.ts"
 import { MAX_ACTIVITY } from "../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
+import { ipv4 } from "./address-option.ts"
 import { integer } from "./integer-option.ts"
 import { DEFAULTS, type NodeConfig } from "./settings/config.ts"
 import { ownVersion } from "./own-version.ts"
@@ -286,10 +287,5 @@ function guardrail(text: string, before: GuardrailSettings | undefined): Guardra
 function ip(text: string): string {
   if (text === "localhost") return "127.0.0.1"
   if (isIP(text) === 0) throw new InvalidArgumentError("expected an IP address")
-  return text
-}
-
-function ipv4(text: string): string {
-  if (!isIPv4(text)) throw new InvalidArgumentError("expected an IPv4 address")
   return text
 }

@@ -28,6 +28,8 @@ export interface MemberParts {
   newTokens(): readonly string[]
   readonly clock: Clock
   isAlive(node: number): boolean
+  /** The nodes that order schema and topology changes. */
+  voters(): readonly number[]
   /** Bytes of its tables' files, as far as is known. */
   loadOf(node: number): number | null
   /** Clients are served no more, and everything is in SSTables. False: that was done before. */
@@ -76,6 +78,11 @@ export function stateOf({ state, tokens, nextTokens }: NodeDescriptor): NodeDesc
 /** Addresses of the nodes that are down while a move waits for them. */
 export function blockersOf({ metadata, mover }: MemberParts): string[] {
   return mover.blockers.map((node) => metadata.current().nodes.get(node)?.listenAddress ?? "")
+}
+
+/** As address:port; null for one that is a member no more. */
+export function votersOf({ metadata, voters }: MemberParts): (string | null)[] {
+  return voters().map((voter) => metadata.current().nodes.get(voter)).map((node) => (node === undefined ? null : `${node.listenAddress}:${node.listenPort}`))
 }
 
 function shareOf(snapshot: Snapshot, keyspace: string, node: number): number {

@@ -2,7 +2,7 @@
 // command line's nodetool is its client. Verbs carry nodetool's names.
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
-import { type MemberParts, OperationError, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rangesToKeep, rebuild, removeNode } from "./member-operations.ts"
+import { type MemberParts, OperationError, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rangesToKeep, rebuild, removeNode, votersOf } from "./member-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
@@ -30,6 +30,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...NODE_REPORTS,
   ...VIEW_OPERATIONS,
   status: ({ members }, parameters) => Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
+  voters: ({ members }) => ({ voters: votersOf(members) }),
   ring: ({ members, system }, parameters) => ({ members: membersOf(members, parameters.get("keyspace")), tokens: ringTokens(system) }),
   decommission: async ({ members }, parameters) => {
     await decommission(members, parameters.has("force"))

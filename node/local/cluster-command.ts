@@ -2,6 +2,7 @@
 // Exit codes are nodetool's: 1 for wrong usage (a node that does not exist among it), 2 for what could not be done.
 import { resolve } from "node:path"
 import { Command } from "commander"
+import { ipv4 } from "../address-option.ts"
 import type { JournalLine } from "./journal.ts"
 import { type ControlPlace, readControlPlace } from "./control-place.ts"
 import type { NodeReport, NodeVerb } from "./local-control.ts"
@@ -49,7 +50,7 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
   add("snapshot <name>", "copy the data of all nodes as they are now").action((name: string, { data }: { data: string }) => run(() => tell(data, `/snapshots/${encodeURIComponent(name)}`)))
   add("fork <name>", "start a second cluster on a snapshot, beside the first and in the foreground")
     .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given")
-    .option("--first-address <address>", "loopback address of its first node; a free one unless given")
+    .option("--first-address <address>", "loopback address of its first node; a free one unless given", ipv4)
     .action((name: string, options: ForkOptions) => run(() => fork(name, options)))
   add("logs [nodes...]", "show what the nodes have printed").option("-f, --follow", "and go on with what they print", false)
     .action((names: string[], { data, follow }: { data: string; follow: boolean }) => run(() => showLogs(data, names, follow)))
@@ -70,18 +71,22 @@ interface ForkOptions {
 async function fork(name: string, { data, into, firstAddress }: ForkOptions): Promise<void> {
   const { copySnapshot, freePlace } = await import("./cluster-copies.ts")
   const target = resolve(into ?? `${resolve(data)}-${name}`)
-  const nodes = await copySnapshot(resolve(data), name, target)
-  const place = await freePlace(nodes)
+  const numbers = await copySnapshot(resolve(data), name, target)
+  const place = await freePlace(Math.max(...numbers))
   const { start } = await import("./start.ts")
-  process.exit(await start({ ...place, ...(firstAddress === undefined ? {} : { firstAddress }), nodes, data: target, empty: true, json: false, verbose: false, nodeArguments: [] }))
+  process.exit(await start({ ...place, ...(firstAddress === undefined ? {} : { firstAddress }), nodes: numbers.length, data: target, empty: true, json: false, verbose: false, nodeArguments: [] }))
 }
 
 async function showLogs(data: string, names: readonly string[], isFollowing: boolean): Promise<void> {
   // Whoever reads may have seen enough: `logs -f | head`.
   process.stdout.on("error", () => process.exit(0))
+  const known = ((await ask(data, "GET", "/nodes"))["nodes"] as readonly NodeReport[]).map(({ name }) => name)
   let last = 0
   do {
     const { lines } = (await ask(data, "GET", `/logs?after=${last}`)) as unknown as { lines: readonly JournalLine[] }
+    // One that was removed may have left lines.
+    const unknown = last === 0 ? names.find((name) => !known.includes(name) && !lines.some(({ node }) => node === name)) : undefined
+    if (unknown !== undefined) throw new UsageError(`there is no ${unknown}; the nodes are ${known.join(", ")}`)
     for (const { node, text } of lines) if (names.length === 0 || names.includes(node as string)) process.stdout.write(`${node} ${text}\n`)
     last = lines.at(-1)?.number ?? last
   } while (isFollowing)

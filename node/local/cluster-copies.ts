@@ -13,7 +13,7 @@ import { randomUUID } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { DEFAULTS } from "../settings/config.ts"
-import { addressAfter, canBind } from "./local-cluster.ts"
+import { addressAfter, canBind, nodesIn } from "./local-cluster.ts"
 import type { LocalNode } from "./local-node.ts"
 import { readMembership, writeMembership } from "../members/membership.ts"
 
@@ -59,8 +59,8 @@ export function snapshotPath(directory: string, name: string): string {
   return `${directory}/snapshots/${name}`
 }
 
-/** Makes a data directory for `belvedere start` from a snapshot. Resolves with the number of nodes. Throws an Error for the user. */
-export async function copySnapshot(directory: string, name: string, target: string): Promise<number> {
+/** Makes a data directory for `belvedere start` from a snapshot. Resolves with the numbers of its nodes. Throws an Error for the user. */
+export async function copySnapshot(directory: string, name: string, target: string): Promise<number[]> {
   const source = snapshotPath(directory, name)
   if (!/^\w[\w.-]*$/.test(name) || !existsSync(source)) {
     const all = existsSync(`${directory}/snapshots`) ? readdirSync(`${directory}/snapshots`).filter((each) => !each.endsWith(".unfinished")) : []
@@ -81,7 +81,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
     await writeMembership(disk, `${unfinished}/${node}`, { ...membership, state: { ...state, clusterId }, ...(next === undefined ? {} : { unfinished: { ...next, clusterId } }) })
   }
   renameSync(unfinished, target)
-  return nodes.length
+  return nodesIn(target)
 }
 
 function copy(from: string, to: string): void {

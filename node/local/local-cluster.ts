@@ -1,6 +1,6 @@
 // A cluster on this machine: each node an operating-system process of its own, as `npm start` and the process tests run it.
 // Nodes get addresses of their own (127.0.0.1, .2, .3 …); where only 127.0.0.1 exists, one address and a port each.
-import { existsSync, rmSync } from "node:fs"
+import { existsSync, readdirSync, rmSync } from "node:fs"
 import { createServer } from "node:net"
 import { DEFAULTS } from "../settings/config.ts"
 import { ClusterFaults } from "../faults/cluster-faults.ts"
@@ -8,6 +8,7 @@ import { LocalNode, type NodeEnd } from "./local-node.ts"
 import { type Layout, placeWords } from "../members/local-layout.ts"
 
 export interface LocalClusterOptions {
+  /** Those that have data in the directory come first; new ones take the lowest numbers that are free. */
   readonly nodes: number
   /** Each node's data goes to `node1`, `node2` … below it. */
   readonly directory: string
@@ -55,7 +56,8 @@ export class LocalCluster {
   private constructor(options: LocalClusterOptions, hasOwnAddresses: boolean) {
     this.#options = options
     this.#hasOwnAddresses = hasOwnAddresses
-    for (let left = options.nodes; left > 0; left--) this.add()
+    for (const number of membersIn(options.directory).slice(0, options.nodes)) this.#addAt(number - 1)
+    while (this.#nodes.length < options.nodes) this.add()
   }
 
   get nodes(): readonly LocalNode[] {
@@ -65,14 +67,18 @@ export class LocalCluster {
   /** Lays the cluster out; starts nothing. */
   static async create(options: LocalClusterOptions): Promise<LocalCluster> {
     const first = options.firstAddress ?? "127.0.0.1"
-    const ownAddresses = options.nodes === 1 || (await canBind(addressAfter(first, options.nodes - 1)))
+    const last = Math.max(options.nodes, ...membersIn(options.directory).slice(0, options.nodes))
+    const ownAddresses = last === 1 || (await canBind(addressAfter(first, last - 1)))
     return new LocalCluster(options, ownAddresses)
   }
 
   /** Lays one more node out, and starts nothing. */
   add(): LocalNode {
+    return this.#addAt(this.#freeIndex())
+  }
+
+  #addAt(index: number): LocalNode {
     const options = this.#options
-    const index = this.#freeIndex()
     const portOffset = this.#hasOwnAddresses ? 0 : index
     const place = {
       address: this.#hasOwnAddresses ? addressAfter(options.firstAddress ?? "127.0.0.1", index) : "127.0.0.1",
@@ -126,14 +132,19 @@ export class LocalCluster {
 
   /** The node loses its data, and one with an empty disk takes its place. Resolves when it serves clients, with what it was to own. */
   async replace(node: LocalNode): Promise<void> {
-    await node.kill()
-    rmSync(node.dataDirectory, { recursive: true, force: true })
     this.#replacing.add(node)
     try {
+      await node.kill()
+      rmSync(node.dataDirectory, { recursive: true, force: true })
       await node.start()
     } finally {
       this.#replacing.delete(node)
     }
+  }
+
+  /** It has data, and is not about to lose them. */
+  isIntact(node: LocalNode): boolean {
+    return !this.#replacing.has(node) && !isNew([node])
   }
 
   /** Nothing is left of data and faults. Resolves when as many nodes as there were serve clients, as a new cluster. */
@@ -175,6 +186,17 @@ export class LocalCluster {
     if (node === undefined) throw new Error(`there is no node${number}`)
     return node
   }
+}
+
+/** The numbers of the nodes that have a directory there, in order. Those that were removed leave gaps. */
+export function nodesIn(directory: string): number[] {
+  const names = existsSync(directory) ? readdirSync(directory) : []
+  return names.filter((name) => /^node[1-9]\d*$/.test(name)).map((name) => Number(name.slice("node".length))).toSorted((a, b) => a - b)
+}
+
+/** Those of them that have joined a cluster. */
+export function membersIn(directory: string): number[] {
+  return nodesIn(directory).filter((number) => !isNew([{ dataDirectory: `${directory}/node${number}` }]))
 }
 
 /** No node has joined a cluster: there is none yet. */

@@ -77,7 +77,14 @@ const DO: Readonly<Record<NodeVerb, (node: LocalNode, cluster: LocalCluster) => 
     return `${node.name} runs again (process ${node.process?.pid})`
   },
   async replace(node, cluster) {
-    if (cluster.nodes.every((other) => other === node || other.state !== "running")) throw new Error(`nobody is there to copy the data of ${node.name} from`)
+    const others = othersAwake(cluster, node)
+    if (others.length === 0) throw new Error(`nobody is there to copy the data of ${node.name} from`)
+    const voters = await askVoters(others)
+    // Nothing is awaited between this count and the replacement: several may be asked for at once.
+    const left = cluster.nodes.filter((each) => each !== node && cluster.isIntact(each) && voters.includes(`${each.address}:${each.listenPort}`))
+    if (left.length * 2 <= voters.length) {
+      throw new Error(`${node.name} is left as it is: without it no majority of the nodes that order topology changes would have their data. Replace one at a time, among three or more`)
+    }
     await cluster.replace(node)
     return `${node.name} has lost its data and got it again from the others (process ${node.process?.pid})`
   },
@@ -92,7 +99,8 @@ const DO: Readonly<Record<NodeVerb, (node: LocalNode, cluster: LocalCluster) => 
     return `${node.name} goes on`
   },
   async remove(node, cluster) {
-    const other = cluster.nodes.find((each) => each !== node && each.state === "running")
+    if (node.isPaused) throw new Error(`${node.name} is paused: resume it or kill it first`)
+    const [other] = othersAwake(cluster, node)
     if (other === undefined) throw new Error(`nobody is there to take the data of ${node.name}`)
     await leave(node, other)
     await cluster.remove(node)
@@ -100,9 +108,23 @@ const DO: Readonly<Record<NodeVerb, (node: LocalNode, cluster: LocalCluster) => 
   },
 }
 
+function othersAwake({ nodes }: LocalCluster, node: LocalNode): LocalNode[] {
+  return nodes.filter((each) => each !== node && each.state === "running" && !each.isPaused)
+}
+
+function targetOf({ address, adminPort }: LocalNode): Target {
+  return { host: address, port: String(adminPort) }
+}
+
+/** Of whichever answers first: another command may be ending some of them. */
+async function askVoters(nodes: readonly LocalNode[]): Promise<readonly (string | null)[]> {
+  const { voters } = await Promise.any(nodes.map((node) => askNode(targetOf(node), "voters", []))).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
+  return voters as readonly (string | null)[]
+}
+
 /** Resolves when the others own what the node had. One that is not there is removed by another. Done again after an interruption, it goes on. */
 async function leave(node: LocalNode, other: LocalNode): Promise<void> {
-  const [own, others] = [node, other].map(({ address, adminPort }) => ({ host: address, port: String(adminPort) })) as [Target, Target]
+  const [own, others] = [targetOf(node), targetOf(other)]
   const isMember = async (): Promise<boolean> => {
     const { members } = (await askNode(others, "status", [])) as { members: readonly { readonly address: string; readonly port: number }[] }
     return members.some(({ address, port }) => address === node.address && port === node.listenPort)

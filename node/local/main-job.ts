@@ -30,7 +30,7 @@ export async function runMainJob(cluster: LocalCluster, say: (line: string) => v
     else await load(client, cluster.nodes.length, say)
     await createViewsWithFigures(client, cluster, say)
     await showQueries(client, say)
-    const node = cluster.nodes.find(isRunning) ?? cluster.node(1)
+    const node = cluster.nodes.find(isRunning) ?? (cluster.nodes[0] as LocalNode)
     say(`Connect with cqlsh:   ${commandText("cqlsh")} ${node.address} ${node.nativePort}      (or -e "SELECT * FROM ${KEYSPACE}.cities_by_country WHERE country = 'IS' LIMIT 5")`)
     say(`Connect with a driver: contact points ${cluster.nodes.map((each) => `${each.address}:${each.nativePort}`).join(", ")}, data centre datacenter1`)
   } finally {

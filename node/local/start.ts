@@ -6,7 +6,7 @@ import { resolve } from "node:path"
 import { takeLockFile } from "../../runtime/real/lock-file.ts"
 import { clusterCommandText } from "./cluster-command.ts"
 import { Journal } from "./journal.ts"
-import { LocalCluster, isNew } from "./local-cluster.ts"
+import { LocalCluster, isNew, membersIn } from "./local-cluster.ts"
 import { serveControl } from "./local-control.ts"
 import { type LocalNode, type NodeEnd, endText } from "./local-node.ts"
 import { type Layout, settleLayout } from "../members/local-layout.ts"
@@ -53,7 +53,7 @@ export async function start(options: StartOptions): Promise<number> {
   if (lock === null) return 1
   let layout: Layout
   try {
-    layout = settleLayout(directory, options, isNew([{ dataDirectory: `${directory}/node1` }, { dataDirectory: `${directory}/node2` }]))
+    layout = settleLayout(directory, options, membersIn(directory).length === 0)
   } catch (error) {
     complain((error as Error).message)
     lock.release()
@@ -140,8 +140,8 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing
   }
   run.areTried = true
   if (stopped.length > 0) complain(againText(run, stopped))
-  const more = membersBehind(run)
-  if (more > 0) complain(`${directory} has the data of ${options.nodes + more} nodes: --nodes ${options.nodes + more} starts them all.`)
+  const members = membersIn(directory).length
+  if (members > options.nodes) complain(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
   if (!options.empty) {
     await (await import("./main-job.ts")).runMainJob(cluster, say).catch((error: unknown) => {
@@ -152,7 +152,8 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing
   if (options.json) process.stdout.write(JSON.stringify(describe(cluster)) + "\n")
   else {
     say(`Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${seconds} s). Ctrl-C stops it.`)
-    say(`Watch it, and break it: http://${cluster.node(1).address}:${cluster.node(1).adminPort}/`)
+    const { address, adminPort } = cluster.nodes[0] as LocalNode
+    say(`Watch it, and break it: http://${address}:${adminPort}/`)
   }
   return "up"
 }
@@ -169,13 +170,6 @@ async function startNodes(cluster: LocalCluster, needFirst: boolean, complain: S
       }),
     ),
   )
-}
-
-/** How many nodes an earlier start had that this one has not. */
-function membersBehind({ directory, options }: Run): number {
-  let more = 0
-  while (!isNew([{ dataDirectory: `${directory}/node${options.nodes + more + 1}` }])) more++
-  return more
 }
 
 function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {

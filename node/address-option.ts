@@ -1,0 +1,8 @@
+import { isIPv4 } from "node:net"
+import { InvalidArgumentError } from "commander"
+
+/** Reads the value of an option as an IPv4 address. */
+export function ipv4(text: string): string {
+  if (!isIPv4(text)) throw new InvalidArgumentError("expected an IPv4 address")
+  return text
+}
