@@ -1,4 +1,4 @@
-// Cuts CQL text into tokens: four parallel arrays instead of an object per token.
+// Cuts CQL text into tokens.
 //
 // Words, numbers, UUIDs and durations all start alike, so each is tried from the most particular form on: UUID, duration,
 // hexadecimal, float, integer, word. A minus sign is never part of a number here: the parser joins them, which makes
@@ -7,7 +7,7 @@
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import { durationEnd } from "./duration-syntax.ts"
 import { position } from "./syntax-error.ts"
-import { TOKEN, type TokenKind, type Tokens } from "./tokens.ts"
+import { TOKEN, type Token, type TokenKind, type Tokens } from "./tokens.ts"
 
 const SPACE = 1
 const LETTER = 2
@@ -15,12 +15,15 @@ const DIGIT = 4
 const HEX = 8
 const UNDERSCORE = 16
 const UPPER = 32
+/** A symbol whatever follows it. */
+const PUNCTUATION = 64
 const WORD = LETTER | DIGIT | UNDERSCORE
 const CLASSES = characterClasses()
 
 function characterClasses(): Uint8Array {
   const classes = new Uint8Array(128)
   for (const space of " \t\n\r") classes[space.charCodeAt(0)] = SPACE
+  for (const mark of "()[]{},;:?=*%") classes[mark.charCodeAt(0)] = PUNCTUATION
   for (let letter = 0; letter < 26; letter++) {
     const hex = letter < 6 ? HEX : 0
     classes[65 + letter] = LETTER | UPPER | hex
@@ -29,6 +32,10 @@ function characterClasses(): Uint8Array {
   for (let digit = 48; digit < 58; digit++) classes[digit] = DIGIT | HEX
   classes[95] = UNDERSCORE
   return classes
+}
+
+function classOf(code: number): number {
+  return code < 128 ? (CLASSES[code] as number) : 0
 }
 
 /** The one-character symbols by code; "" where there is none. Those of two characters start with one of them, but `!=`. */
@@ -58,10 +65,7 @@ export function tokenize(source: string): Tokens {
 
 class Lexer {
   readonly #source: string
-  readonly #kinds: TokenKind[] = []
-  readonly #texts: string[] = []
-  readonly #starts: number[] = []
-  readonly #ends: number[] = []
+  readonly #list: Token[] = []
 
   constructor(source: string) {
     this.#source = source
@@ -72,8 +76,9 @@ class Lexer {
     let at = 0
     while (at < source.length) {
       const code = source.charCodeAt(at)
-      const kind = code < 128 ? (CLASSES[code] as number) : 0
+      const kind = classOf(code)
       if (kind === SPACE) at++
+      else if (kind === PUNCTUATION) at = this.#push(TOKEN.symbol, SYMBOLS[code] as string, at, at + 1)
       else if ((kind & LETTER) !== 0) at = this.#word(at)
       else if ((kind & DIGIT) !== 0) at = this.#number(at)
       else if (code === QUOTE) at = this.#quoted(at, QUOTE, TOKEN.string)
@@ -82,15 +87,12 @@ class Lexer {
       else at = this.#symbolOrComment(at, code)
     }
     this.#push(TOKEN.end, "", source.length, source.length)
-    return { source, kinds: this.#kinds, texts: this.#texts, starts: this.#starts, ends: this.#ends }
+    return { source, list: this.#list }
   }
 
   #push(kind: TokenKind, text: string, start: number, end: number): number {
-    if (this.#kinds.length > MOST_TOKENS) throw new InvalidRequestError(`The statement has more than ${MOST_TOKENS} words, literals and symbols: bind large values instead`)
-    this.#kinds.push(kind)
-    this.#texts.push(text)
-    this.#starts.push(start)
-    this.#ends.push(end)
+    if (this.#list.length > MOST_TOKENS) throw new InvalidRequestError(`The statement has more than ${MOST_TOKENS} words, literals and symbols: bind large values instead`)
+    this.#list.push({ kind, text, start, end })
     return end
   }
 
@@ -98,13 +100,13 @@ class Lexer {
     const source = this.#source
     let end = start
     let classes = 0
-    for (;;) {
-      const kind = this.#classAt(end)
+    while (end < source.length) {
+      const kind = classOf(source.charCodeAt(end))
       if ((kind & WORD) === 0) break
       classes |= kind
       end++
     }
-    if (end - start === 8 && source.charCodeAt(end) === MINUS && this.#isUuid(start)) return this.#push(TOKEN.uuid, source.slice(start, start + 36), start, start + 36)
+    if (end - start === 8 && this.#codeAt(end) === MINUS && this.#isUuid(start)) return this.#push(TOKEN.uuid, source.slice(start, start + 36), start, start + 36)
     if (source.charCodeAt(start) === 80 && end > start + 1) {
       const durationStop = durationEnd(source, start)
       if (durationStop >= end) return this.#push(TOKEN.duration, source.slice(start, durationStop), start, durationStop)
@@ -118,18 +120,18 @@ class Lexer {
     const source = this.#source
     if (this.#isUuid(start)) return this.#push(TOKEN.uuid, source.slice(start, start + 36), start, start + 36)
     let end = this.#skipDigits(start)
-    const next = source.charCodeAt(end) | 32
+    const next = this.#codeAt(end) | 32
     if (end === start + 1 && source.charCodeAt(start) === 48 && next === 120) {
       end++
       while ((this.#classAt(end) & HEX) !== 0) end++
       return this.#push(TOKEN.hex, source.slice(start, end), start, end)
     }
-    if (source.charCodeAt(end) > 64 && next !== 101) {
+    if (this.#codeAt(end) > 64 && next !== 101) {
       const durationStop = durationEnd(source, start)
       if (durationStop > end) return this.#push(TOKEN.duration, source.slice(start, durationStop), start, durationStop)
     }
     const integerEnd = end
-    if (source.charCodeAt(end) === DOT && source.charCodeAt(end + 1) !== DOT) end = this.#skipDigits(end + 1)
+    if (this.#codeAt(end) === DOT && this.#codeAt(end + 1) !== DOT) end = this.#skipDigits(end + 1)
     end = this.#skipExponent(end)
     if (end !== integerEnd) checkExponent(source, source.slice(start, end))
     return this.#push(end === integerEnd ? TOKEN.integer : TOKEN.float, source.slice(start, end), start, end)
@@ -141,17 +143,16 @@ class Lexer {
     return at
   }
   #skipExponent(from: number): number {
-    if ((this.#source.charCodeAt(from) | 32) !== 101) return from
-    const sign = this.#source.charCodeAt(from + 1)
+    if ((this.#codeAt(from) | 32) !== 101) return from
+    const sign = this.#codeAt(from + 1)
     const digits = from + (sign === MINUS || sign === 43 ? 2 : 1)
     const end = this.#skipDigits(digits)
     return end === digits ? from : end
   }
 
   #isUuid(start: number): boolean {
-    const source = this.#source
-    if (source.charCodeAt(start + 8) !== MINUS || source.charCodeAt(start + 13) !== MINUS) return false
-    if (source.charCodeAt(start + 18) !== MINUS || source.charCodeAt(start + 23) !== MINUS) return false
+    if (this.#codeAt(start + 8) !== MINUS || this.#codeAt(start + 13) !== MINUS) return false
+    if (this.#codeAt(start + 18) !== MINUS || this.#codeAt(start + 23) !== MINUS) return false
     for (let at = start; at < start + 36; at++) {
       const offset = at - start
       if (offset === 8 || offset === 13 || offset === 18 || offset === 23) continue
@@ -160,9 +161,12 @@ class Lexer {
     return true
   }
 
+  /** 0 behind the end: once `charCodeAt` has been asked for that, V8 no longer inlines it. */
+  #codeAt(at: number): number {
+    return at < this.#source.length ? this.#source.charCodeAt(at) : 0
+  }
   #classAt(at: number): number {
-    const code = this.#source.charCodeAt(at)
-    return code < 128 ? (CLASSES[code] as number) : 0
+    return classOf(this.#codeAt(at))
   }
 
   /** A string or quoted name; its quote is doubled inside. */
@@ -171,7 +175,7 @@ class Lexer {
     const mark = String.fromCharCode(quote)
     let doubled = false
     let end = source.indexOf(mark, start + 1)
-    while (end >= 0 && source.charCodeAt(end + 1) === quote) {
+    while (end >= 0 && this.#codeAt(end + 1) === quote) {
       doubled = true
       end = source.indexOf(mark, end + 2)
     }
@@ -182,7 +186,7 @@ class Lexer {
 
   #dollarString(start: number): number {
     const source = this.#source
-    if (source.charCodeAt(start + 1) !== DOLLAR) throw new SyntaxError(`${position(source, start)} no viable alternative at character '$'`)
+    if (this.#codeAt(start + 1) !== DOLLAR) throw new SyntaxError(`${position(source, start)} no viable alternative at character '$'`)
     const end = source.indexOf("$$", start + 2)
     if (end < 0) throw new SyntaxError(`${position(source, source.length)} mismatched character '<EOF>' expecting '$'`)
     return this.#push(TOKEN.string, source.slice(start + 2, end), start, end + 2)
@@ -190,7 +194,7 @@ class Lexer {
 
   #symbolOrComment(start: number, code: number): number {
     const source = this.#source
-    const next = source.charCodeAt(start + 1)
+    const next = this.#codeAt(start + 1)
     if ((code === MINUS && next === MINUS) || (code === SLASH && next === SLASH)) return this.#lineEnd(start)
     if (code === SLASH && next === STAR) {
       const end = source.indexOf("*/", start + 2)

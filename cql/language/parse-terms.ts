@@ -11,6 +11,12 @@ import { isFunctionCall, parseFunctionName, parseNativeType, parseType } from ".
 import type { TokenStream } from "./token-stream.ts"
 
 export function parseTerm(stream: TokenStream): Term {
+  // Most terms are one token in a list.
+  const leaf = stream.isSymbol(",", 1) || stream.isSymbol(")", 1) ? parseLeaf(stream) : null
+  return leaf ?? parseSum(stream)
+}
+
+function parseSum(stream: TokenStream): Term {
   stream.enter()
   let left = parseProduct(stream)
   let links = 0

@@ -5,7 +5,7 @@ import { SyntaxError } from "../errors.ts"
 import { tokenize } from "./lexer.ts"
 import { RESERVED_WORDS } from "./reserved-words.ts"
 import { syntaxError } from "./syntax-error.ts"
-import { TOKEN, type TokenKind, type Tokens } from "./tokens.ts"
+import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
 
 /** Nesting of terms and types beyond which a statement is refused, far below what the call stack holds. */
 const DEEPEST = 200
@@ -15,17 +15,19 @@ const MOST_LINKS = 1000
 export class TokenStream {
   readonly #tokens: Tokens
   #at = 0
+  #current: Token
   #markers = 0
   #depth = 0
   #links = 0
 
   constructor(source: string) {
     this.#tokens = tokenize(source)
+    this.#current = tokenAt(this.#tokens, 0)
   }
 
   /** Of the whole statement. */
   get count(): number {
-    return this.#tokens.kinds.length
+    return this.#tokens.list.length
   }
   /** Index of the current token. */
   get at(): number {
@@ -33,35 +35,43 @@ export class TokenStream {
   }
   /** Goes back to a token read before. REQUIRES: no bind marker in between. */
   reset(at: number): void {
+    this.#moveTo(at)
+  }
+  #moveTo(at: number): void {
     this.#at = at
+    this.#current = this.#tokens.list[at] as Token
+  }
+  #token(ahead: number): Token {
+    return ahead === 0 ? this.#current : tokenAt(this.#tokens, this.#at + ahead)
   }
   /** The index of the next bind marker. */
   nextMarker(): number {
     return this.#markers++
   }
   kind(ahead = 0): TokenKind {
-    return this.#tokens.kinds[this.#at + ahead] ?? TOKEN.end
+    return this.#token(ahead).kind
   }
   text(ahead = 0): string {
-    return this.#tokens.texts[this.#at + ahead] ?? ""
+    return this.#token(ahead).text
   }
   /** The current token's text; moves on. */
   next(): string {
-    const text = this.#tokens.texts[this.#at] as string
-    if (this.#at < this.#tokens.kinds.length - 1) this.#at++
+    const { kind, text } = this.#current
+    if (kind !== TOKEN.end) this.#moveTo(this.#at + 1)
     return text
   }
   /** The source from token `from` to the last one consumed. */
   sourceSince(from: number): string {
-    return this.#tokens.source.slice(this.#tokens.starts[from], this.#tokens.ends[this.#at - 1])
+    return this.#tokens.source.slice(tokenAt(this.#tokens, from).start, this.#token(-1).end)
   }
 
   isSymbol(symbol: string, ahead = 0): boolean {
-    return this.text(ahead) === symbol && this.kind(ahead) === TOKEN.symbol
+    const { kind, text } = this.#token(ahead)
+    return kind === TOKEN.symbol && text === symbol
   }
   takeSymbol(symbol: string): boolean {
     if (!this.isSymbol(symbol)) return false
-    this.#at++
+    this.#moveTo(this.#at + 1)
     return true
   }
   expectSymbol(symbol: string): void {
@@ -70,23 +80,23 @@ export class TokenStream {
 
   /** A minus that touches its number, as a negative constant is written. */
   isNegativeConstant(ahead = 0): boolean {
-    const at = this.#at + ahead
     const behind = this.kind(ahead + 1)
-    return this.isSymbol("-", ahead) && this.#tokens.ends[at] === this.#tokens.starts[at + 1] && (behind === TOKEN.integer || behind === TOKEN.float || behind === TOKEN.duration)
+    return this.isSymbol("-", ahead) && this.#token(ahead).end === this.#token(ahead + 1).start && (behind === TOKEN.integer || behind === TOKEN.float || behind === TOKEN.duration)
   }
 
   isWord(word: string, ahead = 0): boolean {
-    return this.text(ahead) === word && this.kind(ahead) === TOKEN.word
+    const { kind, text } = this.#token(ahead)
+    return kind === TOKEN.word && text === word
   }
   takeWord(word: string): boolean {
     if (!this.isWord(word)) return false
-    this.#at++
+    this.#moveTo(this.#at + 1)
     return true
   }
   /** Both words or none. */
   takeWords(first: string, second: string): boolean {
     if (!this.isWord(first) || !this.isWord(second, 1)) return false
-    this.#at += 2
+    this.#moveTo(this.#at + 2)
     return true
   }
   expectWord(word: string): void {
