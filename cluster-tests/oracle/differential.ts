@@ -7,7 +7,7 @@ import type { Step } from "../generator/world.ts"
 import { type Difference, isNotApplied } from "./difference.ts"
 import { isRefusedByCassandraAlone, nameOfDifference } from "./named-differences.ts"
 import { type Answered, Asked, type Question, refusalOf } from "./questions.ts"
-import { type Entry, keptTranscript, transcriptOfSteps, transcriptOfWorld } from "./transcript.ts"
+import { type Entry, type OtherServer, keptTranscript, transcriptOfSteps, transcriptOfWorld } from "./transcript.ts"
 
 const SHRINK_MS = 45_000
 /** Every SELECT, one after the other, where several nodes of ours are asked. */
@@ -17,8 +17,7 @@ export interface DifferentialOptions {
   /** Of the first world; the next has the next. */
   readonly seed: number
   readonly statements: number
-  /** Where the other server is: it loses its keyspaces. */
-  readonly address: string
+  readonly other: OtherServer
   /** Of ours: with several every SELECT is asked in pages of every size. */
   readonly nodes: number
   readonly shrinks: boolean
@@ -57,10 +56,10 @@ export interface Compared {
 }
 
 export async function compareServers(options: DifferentialOptions): Promise<Tally> {
-  const { address, directory } = options
+  const { other, directory } = options
   const tally: Tally = { statements: 0, leftOut: 0, worlds: 0, parted: 0, named: new Map(), found: new Map() }
   for (let seed = options.seed; tally.statements < options.statements; seed++) {
-    const transcript = await (directory === null ? transcriptOfWorld(seed, address) : keptTranscript(seed, address, directory))
+    const transcript = await (directory === null ? transcriptOfWorld(seed, other) : keptTranscript(seed, other, directory))
     const compared = await compareWith(transcript, seed, options.nodes)
     tally.worlds++
     if (compared.length < transcript.length) tally.parted++
@@ -138,11 +137,11 @@ function counted(compared: readonly Compared[], seed: number, tally: Tally): Fin
 }
 
 /** The fewest steps that still show a difference of the kind. */
-function shrunk({ seed, kind, steps }: Find, { address, nodes }: DifferentialOptions): Promise<readonly Step[]> {
+function shrunk({ seed, kind, steps }: Find, { other, nodes }: DifferentialOptions): Promise<readonly Step[]> {
   const deadlineMs = performance.now() + SHRINK_MS
   const replay = async (some: readonly Step[]): Promise<string | null> => {
     if (performance.now() > deadlineMs) return null
-    const compared = await compareWith(await transcriptOfSteps(seed, address, some), seed, nodes)
+    const compared = await compareWith(await transcriptOfSteps(seed, other, some), seed, nodes)
     return compared.some(({ differences }) => differences.some((each) => isUnnamed(each) && kindOfDifference(each) === kind)) ? kind : null
   }
   return shrink(steps, replay, kind)

@@ -24,11 +24,18 @@ const { values } = parseArgs({
   },
 })
 const worlds: RecordedWorld[] = []
-const cassandra = values.at === undefined ? await Cassandra.startForOneClient(ADDRESS) : null
+let cassandra = values.at === undefined ? await Cassandra.startForOneClient(ADDRESS) : null
+
+async function restart(): Promise<void> {
+  console.log("Cassandra does not answer, and is started again\n")
+  await cassandra?.stop()
+  cassandra = await Cassandra.startForOneClient(ADDRESS)
+}
+
 try {
   const tally = await compareServers({
-    seed: Number(values.seed), statements: Number(values.statements), nodes: Number(values.nodes), address: values.at ?? ADDRESS, shrinks: !values.quick,
-    directory: values.keep ?? null,
+    seed: Number(values.seed), statements: Number(values.statements), nodes: Number(values.nodes), shrinks: !values.quick,
+    other: { address: values.at ?? ADDRESS, restart: cassandra === null ? null : restart }, directory: values.keep ?? null,
     onWorld: (seed, transcript) => void (values.record && worlds.push({ seed, transcript })),
     onFind: (find) => console.log(`${findText(find)}\n`),
   })

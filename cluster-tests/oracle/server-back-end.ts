@@ -9,6 +9,12 @@ import { type SocketClient, connect } from "../../simulation/client/socket-clien
 const SYSTEM = new Set(["system", "system_auth", "system_distributed", "system_schema", "system_traces", "system_views", "system_virtual_schema", "system_metrics"])
 const POLL_MS = 10
 const MAX_POLLS = 600
+/** Longer than any timeout of the server's own. */
+const ANSWER_TIMEOUT_MS = 45_000
+
+export class NoAnswerError extends Error {
+  override readonly name = "NoAnswerError"
+}
 
 export class NotBuiltError extends Error {
   override readonly name = "NotBuiltError"
@@ -51,7 +57,10 @@ export class ServerBackEnd implements BackEnd {
     return session.client
   }
   wait<T>(work: Promise<T>): Promise<T> {
-    return work
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => reject(new NoAnswerError(`${this.#address} has not answered in ${ANSWER_TIMEOUT_MS} ms`)), ANSWER_TIMEOUT_MS)
+      work.finally(() => clearTimeout(timer)).then(resolve, reject)
+    })
   }
   sleep(ms: number): Promise<void> {
     return sleep(ms)

@@ -8,7 +8,7 @@ import type { Profile } from "../generator/choices.ts"
 import { stepText } from "../generator/shrink.ts"
 import { type Step, World, literally } from "../generator/world.ts"
 import { type Answered, Asked, questionsOf, refusalOf } from "./questions.ts"
-import { NotBuiltError, ServerBackEnd } from "./server-back-end.ts"
+import { NoAnswerError, NotBuiltError, ServerBackEnd } from "./server-back-end.ts"
 
 const STEPS_PER_WORLD = 400
 /** A look at a whole table costs as much as several statements. */
@@ -23,22 +23,28 @@ export interface Entry {
   readonly looks: readonly Answered[]
 }
 
-/** `address`: of the other server, which loses its keyspaces. */
-export function transcriptOfWorld(seed: number, address: string): Promise<Entry[]> {
+/** It loses its keyspaces. */
+export interface OtherServer {
+  readonly address: string
+  /** Null: somebody else has started it. */
+  readonly restart: (() => Promise<void>) | null
+}
+
+export function transcriptOfWorld(seed: number, other: OtherServer): Promise<Entry[]> {
   const world = new World(new SimulatedRandom(seed), profileOf(seed))
-  return transcribe(seed, address, STEPS_PER_WORLD, WRITES_PER_LOOK, () => world.next())
+  return transcribe(seed, other, STEPS_PER_WORLD, WRITES_PER_LOOK, () => world.next())
 }
 
 /** Of some of a world's steps, with a look after every write. */
-export function transcriptOfSteps(seed: number, address: string, steps: readonly Step[]): Promise<Entry[]> {
-  return transcribe(seed, address, steps.length, 1, (index) => ({ step: steps[index] as Step }))
+export function transcriptOfSteps(seed: number, other: OtherServer, steps: readonly Step[]): Promise<Entry[]> {
+  return transcribe(seed, other, steps.length, 1, (index) => ({ step: steps[index] as Step }))
 }
 
 /** From the directory, where it is put if it is not there. */
-export async function keptTranscript(seed: number, address: string, directory: string): Promise<Entry[]> {
+export async function keptTranscript(seed: number, other: OtherServer, directory: string): Promise<Entry[]> {
   const path = join(directory, String(seed))
   if (existsSync(path)) return deserialize(readFileSync(path)) as Entry[]
-  const entries = await transcriptOfWorld(seed, address)
+  const entries = await transcriptOfWorld(seed, other)
   mkdirSync(directory, { recursive: true })
   writeFileSync(`${path}.part`, serialize(entries))
   renameSync(`${path}.part`, path)
@@ -50,8 +56,8 @@ function profileOf(seed: number): Profile {
   return { isComparable: true, hasConditions: seed % 2 === 0, hasWriteTimes: seed % 2 === 1 }
 }
 
-async function transcribe(seed: number, address: string, stepCount: number, writesPerLook: number, next: (index: number) => { step: Step; accepted?: () => void }): Promise<Entry[]> {
-  const server = await ServerBackEnd.start(address)
+async function transcribe(seed: number, other: OtherServer, stepCount: number, writesPerLook: number, next: (index: number) => { step: Step; accepted?: () => void }): Promise<Entry[]> {
+  const server = await ServerBackEnd.start(other.address)
   const asked = new Asked(server)
   let nowSeconds = Math.floor(Date.now() / 1000) + AHEAD_SECONDS
   let count = 0
@@ -77,8 +83,9 @@ async function transcribe(seed: number, address: string, stepCount: number, writ
       entries.push({ step: step.kind === "view" ? { ...step, forms: [] } : step, answers, looks })
     }
   } catch (error) {
-    // Cassandra's build has failed on a value, and never ends: the world does.
-    if (!(error instanceof NotBuiltError)) throw error
+    // Cassandra calculates without end, as for exp() of a large varint, or its build has failed on a value. The world ends here.
+    if (error instanceof NoAnswerError && other.restart !== null) await other.restart()
+    else if (!(error instanceof NotBuiltError)) throw error
   } finally {
     server.end()
   }
