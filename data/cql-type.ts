@@ -26,6 +26,10 @@ export interface CompositeOrder {
   readonly components: readonly CqlType[]
   /** Set on dynamic ones, by letter. */
   readonly aliases?: Readonly<Record<string, CqlType>>
+  /** Indexes or letters of those in descending order. */
+  readonly reversed?: readonly string[]
+  /** By letter: components of different types are in the order of these. Absent: in that of the letters. */
+  readonly ranks?: Readonly<Record<string, number>>
 }
 
 export interface UdtField {

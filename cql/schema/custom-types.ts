@@ -12,6 +12,13 @@ interface ClassNode {
   readonly arguments: readonly { readonly label: string | null; readonly type: ClassNode }[] | null
 }
 
+interface CompositePart {
+  /** Its index, or its letter in a dynamic composite. */
+  readonly key: string
+  readonly type: CqlType
+  readonly isReversed: boolean
+}
+
 const NATIVES: ReadonlyMap<string, CqlType> = new Map<string, CqlType>([
   ...Object.entries(NATIVE_CLASS).map(([name, simple]): [string, CqlType] => [simple, nativeType(name as NativeTypeName)]),
   ["DateType", nativeType("timestamp")], ["LegacyTimeUUIDType", nativeType("timeuuid")], ["", nativeType("blob")],
@@ -21,7 +28,7 @@ const OPAQUE = new Set(["LexicalUUIDType", "PartitionerDefinedOrder", "EmptyType
 
 /** The type that a clustering column of ReversedType has, and its order. */
 export function isReversedClass(text: string): boolean {
-  return text.trim().replace(CLASS_PREFIX, "").startsWith("ReversedType(")
+  return isReversedNode(parseClass(text))
 }
 
 /** `userType`: the one of this keyspace and name, or throws. Throws SyntaxError and InvalidRequestError. */
@@ -68,10 +75,10 @@ export function customType(text: string, userType: (keyspace: string, name: stri
         return userType(keyspace.type.name, Buffer.from(type.type.name, "hex").toString())
       }
       case "CompositeType":
-        return compositeType(simple, { components: parts(1, MAX_PARTS).map((type) => part(type, true)) })
+        return compositeType(simple, parts(1, MAX_PARTS).map((type, index) => ({ key: String(index), type: part(type, true), isReversed: isReversedNode(given?.[index]?.type) })))
       case "DynamicCompositeType": {
-        const aliases = (given ?? []).map(({ label, type }): [string, CqlType] => [label ?? "", resolve(type)])
-        return compositeType(simple, { components: [], aliases: Object.fromEntries(aliases) })
+        if (given?.some(({ label }) => label?.length !== 1) === true) return fail(`Invalid definition for comparator ${CLASS_PREFIX}${simple}.`)
+        return compositeType(simple, (given ?? []).map(({ label, type }) => ({ key: label as string, type: resolve(type), isReversed: isReversedNode(type) })))
       }
       default:
         if (OPAQUE.has(simple)) return { kind: "native", name: "blob", custom: { className: CLASS_PREFIX + simple } }
@@ -81,9 +88,20 @@ export function customType(text: string, userType: (keyspace: string, name: stri
   return resolve(parseClass(text))
 }
 
-function compositeType(simple: string, order: CompositeOrder): CqlType {
-  const { components, aliases } = order
-  const written = aliases === undefined ? components.map((component) => className(component)) : Object.entries(aliases).map(([alias, type]) => `${alias}=>${className(type)}`)
+function isReversedNode(node: ClassNode | undefined): boolean {
+  return node?.name.replace(CLASS_PREFIX, "") === "ReversedType"
+}
+
+function compositeType(simple: "CompositeType" | "DynamicCompositeType", parts: readonly CompositePart[]): CqlType {
+  const classOf = ({ type, isReversed }: CompositePart): string => (isReversed ? `${CLASS_PREFIX}ReversedType(${className(type)})` : className(type))
+  const byKey = <T>(value: (part: CompositePart) => T): Record<string, T> => Object.fromEntries(parts.map((part) => [part.key, value(part)]))
+  const isDynamic = simple === "DynamicCompositeType"
+  const ranks = new Map(parts.map(classOf).toSorted().map((name, rank) => [name, rank]))
+  const reversed = parts.filter(({ isReversed }) => isReversed).map(({ key }) => key)
+  const order: CompositeOrder = isDynamic
+    ? { components: [], reversed, aliases: byKey(({ type }) => type), ranks: byKey((part) => ranks.get(classOf(part)) as number) }
+    : { components: parts.map(({ type }) => type), reversed }
+  const written = parts.map((part) => (isDynamic ? `${part.key}=>${classOf(part)}` : classOf(part)))
   return { kind: "native", name: "blob", custom: { className: `${CLASS_PREFIX}${simple}${written.length === 0 ? "" : `(${written.join(",")})`}`, order } }
 }
 
@@ -108,6 +126,12 @@ function parseClass(text: string): ClassNode {
     if (depth > MAX_DEPTH) throw new InvalidRequestError("Types cannot be nested so deep")
     const name = word()
     if (text[at] !== "(") return { name, arguments: null }
+    const option = /^\( *reversed *(?:= *(\w+) *)?\) */.exec(text.slice(at))
+    if (option !== null) {
+      at += option[0].length
+      const type = { name, arguments: null }
+      return (option[1] ?? "true") === "true" ? { name: "ReversedType", arguments: [{ label: null, type }] } : type
+    }
     at++
     const found: { label: string | null; type: ClassNode }[] = []
     while (text[at] !== ")") {

@@ -14,11 +14,11 @@ import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
 import { compileArithmetic, compileCast } from "./compile-arithmetic.ts"
 import { compileCollection } from "./compile-collection.ts"
-import { encodeConstant, testConstant } from "./literals.ts"
+import { encodeConstant, hasTextForm, testConstant } from "./literals.ts"
 import { NO_VALUES, drawnOnce } from "./bind-variables.ts"
 import { functionArguments, functionSite, resolveTypeNode, testAssignment } from "./test-assignment.ts"
 import { termText } from "./term-text.ts"
-import { encodeTupleConstant } from "./text-values.ts"
+import { encodeTupleConstant, valueOfText } from "./text-values.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 
 /** Throws InvalidRequestError when the term cannot be a value of the receiver's type. */
@@ -67,6 +67,7 @@ function compileConstant(constant: Constant, receiver: ColumnSpecification, cont
     context.variables.hasMoment = true
     return context.functions.nowMicros()
   }
+  if (constant.type !== "hex" && hasTextForm(receiver.type)) return valueOfText(receiver.type, constant.text, now)
   return receiver.type.kind === "tuple" ? encodeTupleConstant(constant, receiver.type, now) : encodeConstant(constant, receiver.type, now)
 }
 

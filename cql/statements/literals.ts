@@ -31,7 +31,13 @@ export function testConstant(constant: Constant, type: CqlType): Assignable {
   if (type.kind === "tuple") return "weak"
   if (type.kind !== "native") return "none"
   if (preferredType(constant) === type.name) return "exact"
+  if (hasTextForm(type)) return "weak"
   return FITS[constant.type].has(type.name) ? "weak" : "none"
+}
+
+/** Types by class name whose values may be written as texts (text-values.ts) as well as in hexadecimal. */
+export function hasTextForm(type: CqlType): boolean {
+  return type.kind === "native" && (type.custom?.order !== undefined || type.custom?.className.endsWith(".LexicalUUIDType") === true)
 }
 
 /** The type a constant has where nothing else decides. */

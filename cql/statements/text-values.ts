@@ -1,13 +1,14 @@
 // Values that stand within a text: strings in JSON, the parts of a tuple that is written as one constant, '1:a'. Each type
 // reads its own form, which is wider than that of its constants in CQL: +1, TRUE, an empty text for an empty value.
 import { Buffer } from "../../runtime/pure.ts"
-import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
+import type { CompositeOrder, CqlType, NativeTypeName } from "../../data/cql-type.ts"
+import { MAX_COMPONENT_BYTES, packComponent } from "../../data/types/composite.ts"
 import { packTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { validate } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Constant, ConstantType } from "../language/ast-terms.ts"
-import { encodeConstant } from "./literals.ts"
+import { encodeConstant, hasTextForm } from "./literals.ts"
 
 const NOTHING = Buffer.alloc(0)
 
@@ -23,7 +24,8 @@ export function encodeTupleConstant({ type: form, text }: Constant, type: TupleT
 export function valueOfText(type: CqlType, text: string, nowMicros: () => number): Buffer {
   switch (type.kind) {
     case "native":
-      return nativeOfText(type.name, text, nowMicros)
+      if (type.custom?.order !== undefined) return compositeOfText(type.custom.order, text, nowMicros)
+      return nativeOfText(hasTextForm(type) ? "uuid" : type.name, text, nowMicros)
     case "tuple":
     case "udt":
       return tupleOfText(type, text, nowMicros)
@@ -49,6 +51,22 @@ function tupleOfText(type: TupleType, text: string, nowMicros: () => number): Bu
     throw new InvalidRequestError(`Invalid tuple literal: too many elements. Type ${typeName(type)} expects ${types.length} but got ${parts.length}`)
   }
   return packTuple(parts.map((part, index) => (part === "@" ? null : valueOfText(types[index] as CqlType, part.replaceAll(/\\([:@])/g, "$1"), nowMicros))))
+}
+
+/** '1:a', and with the aliases of a dynamic one 'i@1:s@a'. A last part ! or _ stands behind or before all that begin like this. */
+function compositeOfText({ components, aliases }: CompositeOrder, text: string, nowMicros: () => number): Buffer {
+  const parts = text === "" ? [] : text.split(/(?<!\\):/)
+  const end = parts.at(-1) === "!" ? 1 : parts.at(-1) === "_" ? -1 : 0
+  if (end !== 0) parts.pop()
+  return Buffer.concat(parts.map((part, index) => {
+    const alias = aliases !== undefined && part[1] === "@" ? part.charAt(0) : null
+    const type = alias === null ? components[index] : aliases?.[alias]
+    if (type === undefined) throw new InvalidRequestError(`Invalid composite literal: no type for its part '${part}'`)
+    // A value that ends in ! or a backslash is written with one more ! behind it.
+    const value = valueOfText(type, part.slice(alias === null ? 0 : 2).replaceAll("\\:", ":").replace(/!$/, ""), nowMicros)
+    if (value.length > MAX_COMPONENT_BYTES) throw new InvalidRequestError(`Invalid composite literal: a part has ${value.length} bytes`)
+    return packComponent(alias, value, index === parts.length - 1 ? end : 0)
+  }))
 }
 
 const WHOLE = /^[+-]?\d+$/

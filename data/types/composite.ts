@@ -6,11 +6,13 @@
 //
 // Literals are taken as they are, as in Cassandra, so that any bytes may be here. Those that are no composites come behind all that are,
 // in the order of their bytes.
+import { Buffer } from "../../runtime/pure.ts"
 import type { CompositeOrder, CqlType } from "../cql-type.ts"
 import { type TypeOperations, type ValueComparator, compareBytes } from "./operations.ts"
 import { BLOB } from "./texts.ts"
 
 const ALIAS = 0x8000
+export const MAX_COMPONENT_BYTES = 0xffff
 
 interface Component {
   /** The alias of a dynamic one; 0: none. */
@@ -21,11 +23,14 @@ interface Component {
   readonly end: number
 }
 
-export function compositeOperations({ components, aliases }: CompositeOrder, operationsOf: (type: CqlType) => TypeOperations): TypeOperations {
+export function compositeOperations({ components, aliases, reversed = [], ranks = {} }: CompositeOrder, operationsOf: (type: CqlType) => TypeOperations): TypeOperations {
   const byIndex = components.map(operationsOf)
   const byAlias = new Map(Object.entries(aliases ?? {}).map(([alias, type]) => [alias.charCodeAt(0), operationsOf(type)]))
+  const descending = new Set(reversed)
   const isDynamic = aliases !== undefined
   const typeOf = ({ alias }: Component, index: number): TypeOperations => (isDynamic ? byAlias.get(alias) : byIndex[index]) ?? BLOB
+  const rankOf = ({ alias }: Component): number => ranks[String.fromCharCode(alias)] ?? ALIAS + alias
+  const signOf = ({ alias }: Component, index: number): number => (descending.has(isDynamic ? String.fromCharCode(alias) : String(index)) ? -1 : 1)
   const valid = (bytes: Uint8Array, from: number, to: number): Component[] | null => {
     const found = componentsOf(bytes, from, to, isDynamic)
     return found?.every((component, index) => typeOf(component, index).validate(bytes, component.from, component.to) === null) === true ? found : null
@@ -36,14 +41,20 @@ export function compositeOperations({ components, aliases }: CompositeOrder, ope
     if (left === null || right === null) return Number(left === null) - Number(right === null) || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
     for (let index = 0; index < left.length && index < right.length; index++) {
       const [x, y] = [left[index] as Component, right[index] as Component]
-      if (x.alias !== y.alias) return x.alias - y.alias
-      const order = typeOf(x, index).compare(a, x.from, x.to, b, y.from, y.to) || x.end - y.end
+      if (rankOf(x) !== rankOf(y)) return rankOf(x) - rankOf(y)
+      const order = signOf(x, index) * typeOf(x, index).compare(a, x.from, x.to, b, y.from, y.to) || x.end - y.end
       if (order !== 0) return order
     }
     // 1.5 and 1.50 are two values here: key-forms.ts knows nothing of what is inside.
     return left.length - right.length || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
   }
   return { ...BLOB, compare }
+}
+
+/** `alias`: a letter, in a dynamic composite. REQUIRES: at most MAX_COMPONENT_BYTES. */
+export function packComponent(alias: string | null, value: Uint8Array, end: number): Buffer {
+  const head = alias === null ? [] : [ALIAS >> 8, alias.charCodeAt(0)]
+  return Buffer.concat([Uint8Array.of(...head, value.length >> 8, value.length), value, Uint8Array.of(end)])
 }
 
 /** Null: the bytes are no composite. */
