@@ -244,6 +244,8 @@ export class Expressions {
       if (field === null) throw new JavaError(node, `${name} cannot be resolved or is not a field`)
       return field
     }
+    const isInPackage = /^(?:javax?|org|com)(?:\.\w+)+$/.test(node.text) && this.scope.find(node.text.split(".")[0] as string) === null
+    if (isInPackage) throw new JavaError(node, `${node.text} cannot be resolved to a type`)
     const object = this.value(child(node, 0))
     if (object.type.kind === "array" && name === "length") return { type: INT, code: `${someCode(object, "Cannot read the array length")}.length`, isSome: true }
     throw new JavaError(node, `${name} cannot be resolved or is not a field`)

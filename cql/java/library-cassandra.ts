@@ -25,6 +25,10 @@ function accessors(owner: string, key: string): string {
   ${owner} setList(${key}, List<?>) = $0.set($1, "List", $2)
   ${owner} setSet(${key}, Set<?>) = $0.set($1, "Set", $2)
   ${owner} setMap(${key}, Map<?,?>) = $0.set($1, "Map", $2)
+  <T> ${owner} set(${key}, T, Class<T>) = $0.setValue($1, $2, $3)
+  <T> ${owner} setList(${key}, List<T>, Class<T>) = $0.set($1, "List", $2, $3)
+  <T> ${owner} setSet(${key}, Set<T>, Class<T>) = $0.set($1, "Set", $2, $3)
+  <K, V> ${owner} setMap(${key}, Map<K,V>, Class<K>, Class<V>) = $0.set($1, "Map", $2, $3, $4)
 `
 }
 
@@ -169,10 +173,20 @@ class org.apache.cassandra.cql3.functions.types.Duration
   int getDays() = $0.days
   long getNanoseconds() = $0.nanoseconds
 
+class org.apache.cassandra.cql3.functions.types.TupleType
+  TupleValue newValue()
+
+class org.apache.cassandra.cql3.functions.types.UserType
+  UDTValue newValue()
+  String getKeyspace()
+  String getTypeName()
+
 class org.apache.cassandra.cql3.functions.types.TupleValue
+  TupleType getType()
 ${accessors("TupleValue", "int")}
 
 class org.apache.cassandra.cql3.functions.types.UDTValue
+  UserType getType()
 ${accessors("UDTValue", "int")}
 ${accessors("UDTValue", "String")}
 
@@ -184,4 +198,5 @@ class org.apache.cassandra.cql3.functions.UDFContext
   TupleValue newArgTupleValue(String) = $0.newArgument($1, "tuple")
   TupleValue newArgTupleValue(int) = $0.newArgument($1, "tuple")
   TupleValue newReturnTupleValue() = $0.newReturn("tuple")
+  TupleValue newTupleValue(String) = $0.newTuple($1)
 ${NUMBERS}`

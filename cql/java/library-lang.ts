@@ -36,6 +36,9 @@ const bitwise = (type: "int" | "long"): string => {
   static String toHexString(${type}) = J.unsignedText($1, 16)
   static String toBinaryString(${type}) = J.unsignedText($1, 2)
   static String toOctalString(${type}) = J.unsignedText($1, 8)
+  static String toUnsignedString(${type}) = J.unsignedText($1, 10)
+  static ${type} rotateLeft(${type}, int) = J.rotated($1, $2)
+  static ${type} rotateRight(${type}, int) = J.rotated($1, 0 - $2)
   static int bitCount(${type}) = J.bitCount(${wide})
   static int numberOfLeadingZeros(${type}) = (J.leadingZeros(${wide})${zero})
   static int numberOfTrailingZeros(${type}) = ${type === "int" ? "Math.min(32, J.trailingZeros(BigInt($1)))" : "J.trailingZeros($1)"}
@@ -100,6 +103,8 @@ const same = (names: string): string => names.split(" ").map((name) => `  static
 const character = (name: string, template: string): string => `  static boolean ${name}(char) = ${template}\n  static boolean ${name}(int) = ${template}`
 
 const MATH = `
+class java.lang.StrictMath : Math
+
 class java.lang.Math
   static double PI = 3.141592653589793
   static double E = 2.718281828459045
@@ -118,6 +123,8 @@ ${same("sqrt cbrt ceil floor sin cos tan asin acos atan sinh cosh tanh exp expm1
   static long round(double) = J.toLong(J.halfUp($1))
   static double signum(double) = Math.sign($1)
   static float signum(float) = Math.sign($1)
+  static double copySign(double, double) = J.withSign($1, $2)
+  static float copySign(float, float) = J.withSign($1, $2)
   static double toRadians(double) = ($1 * 0.017453292519943295)
   static double toDegrees(double) = ($1 * 57.29577951308232)
   static int floorDiv(int, int) = J.floorDivide($1, $2)

@@ -70,7 +70,7 @@ class java.util.Objects
   static int hashCode(Object) = J.hash($1)
   static int hash(Object...) = new J.List($1).hashCode()
   static String toString(Object) = J.text($1)
-  static String toString(Object, String) = ($1 ?? $2)
+  static String toString(Object, String) = J.textOr($1, $2)
   static boolean isNull(Object) = ($1 === null)
   static boolean nonNull(Object) = ($1 !== null)
   static <T> T requireNonNull(T) = J.some($1, null)
@@ -111,12 +111,16 @@ class java.util.ArrayDeque<E> : Deque<E>
 `
 
 const SORTED = `
-class java.util.TreeMap<K, V> : Map<K,V>
+class java.util.TreeMap<K, V> : NavigableMap<K,V>
   new () = new J.TreeMap()
   new (Comparator<?>) = new J.TreeMap($1)
   new (Map<?,?>) = J.newMap("TreeMap", $1)
+
+class java.util.SortedMap<K, V> : Map<K,V>
   K firstKey() = J.keyOf($0.end(-1), true)
   K lastKey() = J.keyOf($0.end(1), true)
+
+class java.util.NavigableMap<K, V> : SortedMap<K,V>
   Map.Entry<K,V> firstEntry() = $0.end(-1)
   Map.Entry<K,V> lastEntry() = $0.end(1)
   Map.Entry<K,V> pollFirstEntry() = $0.take(-1)
@@ -130,12 +134,16 @@ class java.util.TreeMap<K, V> : Map<K,V>
   Map.Entry<K,V> ceilingEntry(K) = $0.near($1, 1, true)
   Map.Entry<K,V> higherEntry(K) = $0.near($1, 1, false)
 
-class java.util.TreeSet<E> : Set<E>
+class java.util.TreeSet<E> : NavigableSet<E>
   new () = J.setOf(new J.TreeMap())
   new (Comparator<?>) = J.setOf(new J.TreeMap($1))
   new (Collection<?>) = J.newSet("TreeMap", $1)
+
+class java.util.SortedSet<E> : Set<E>
   E first() = J.keyOf($0.map.end(-1), true)
   E last() = J.keyOf($0.map.end(1), true)
+
+class java.util.NavigableSet<E> : SortedSet<E>
   E pollFirst() = J.keyOf($0.map.take(-1))
   E pollLast() = J.keyOf($0.map.take(1))
   E lower(E) = J.keyOf($0.map.near($1, -1, false))
@@ -153,6 +161,8 @@ class java.util.Iterator<E>
 class java.util.ListIterator<E> : Iterator<E>
   boolean hasPrevious()
   E previous()
+  void set(E)
+  void add(E)
   int nextIndex() = $0.at
 
 class java.util.Comparator<T>

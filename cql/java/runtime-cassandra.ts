@@ -198,11 +198,30 @@ class Row {
   }
   get(key, name, none = null, ...classes) { const at = this.typed(key, name, ...classes), wire = this.wires[at]; return wire === null ? none : reader(this.types[at])(wire) }
   value(key, one) { const at = this.at(key); if (one !== undefined && !isOf(this.types[at], one)) noCodec(this.types[at], one); const wire = this.wires[at]; return wire === null ? emptyOf(this.types[at]) : reader(this.types[at])(wire) }
-  set(key, name, value) { const at = this.typed(key, name); this.wires[at] = writer(this.types[at])(value); return this }
+  set(key, name, value, ...classes) { const at = this.typed(key, name, ...classes); this.wires[at] = writer(this.types[at])(value); return this }
+  setValue(key, value, one) {
+    const at = this.at(key)
+    if (!isOf(this.types[at], one)) noCodec(this.types[at], one)
+    this.wires[at] = writer(this.types[at])(value)
+    return this
+  }
+  getType() { return new RowType(this.shape) }
   setToNull(key) { this.wires[this.at(key)] = null; return this }
   equals(other) { return other instanceof Row && other.isUdt === this.isUdt && stringify([other.shape, other.wires]) === stringify([this.shape, this.wires]) }
   hashCode() { return this.types.reduce((hash, type, at) => (hash + (this.wires[at] === null ? 1 : J.hash(reader(type)(this.wires[at])))) | 0, 31) }
   toString() { const parts = this.types.map((type, at) => (this.isUdt ? this.shape[at + 2][0] + ":" : "") + literal(type, this.wires[at])).join(","); return this.isUdt ? "{" + parts + "}" : "(" + parts + ")" }
+}
+class RowType {
+  constructor(shape) {
+    this.shape = shape
+    this.javaName = "org.apache.cassandra.cql3.functions.types." + (shape[0] === "udt" ? "UserType" : "TupleType")
+  }
+  newValue() { return new Row(this.shape) }
+  getKeyspace() { return this.shape[1].split(".")[0] }
+  getTypeName() { return this.shape[1].slice(this.getKeyspace().length + 1) }
+  equals(other) { return other instanceof RowType && stringify(other.shape) === stringify(this.shape) }
+  hashCode() { return 1 }
+  toString() { return typeText(this.shape) }
 }
 const isOf = (type, one) => Object.values(CLASSES).some(([name, ...types]) => name === one && types.includes(type[0]))
 const emptyOf = ([name]) => name === "list" ? new List() : name === "set" ? J.newSet("LinkedHashMap") : name === "map" ? new LinkedHashMap() : null
@@ -220,6 +239,30 @@ const literal = (type, wire) => {
   return name === "date" ? "'" + found + "'" : name === "inet" ? "'" + found.slice(1) + "'" : found
 }
 
+/** Of a type as CQL writes it. */
+const shapeOfText = (written, userTypes) => {
+  const tokens = written.match(/"[^"]*"|\w+|\S/g) ?? []
+  const refuse = () => illegal("Invalid type " + written)
+  const take = (token) => tokens[0] === token && tokens.shift() === token
+  const expect = (token) => take(token) || refuse()
+  const word = () => { const token = tokens.shift() ?? refuse(); return token[0] === '"' ? token.slice(1, -1) : token.toLowerCase() }
+  const partCounts = new Map([["frozen", 1], ["list", 1], ["set", 1], ["vector", 1], ["map", 2], ["tuple", null]])
+  const type = () => {
+    const first = word(), name = take(".") ? word() : first
+    if (Object.hasOwn(userTypes, name)) return userTypes[name]
+    if (!partCounts.has(name)) return name !== "udt" && Object.hasOwn(CODECS, name) ? [name === "varchar" ? "text" : name] : refuse()
+    expect("<")
+    const parts = [type()]
+    while (parts.length !== partCounts.get(name) && take(",")) parts.push(type())
+    if (parts.length < partCounts.get(name)) refuse()
+    if (name === "vector" && expect(",")) parts.push(Number(word()) || refuse())
+    expect(">")
+    return name === "frozen" ? parts[0] : [name, ...parts]
+  }
+  const shape = type()
+  return tokens.length === 0 ? shape : refuse()
+}
+
 /** What a body knows as udfContext: makes values of the types that the function or its keyspace has. */
 class Context {
   constructor(names, types, returned, userTypes) { Object.assign(this, { names, types, returned, userTypes }) }
@@ -227,7 +270,8 @@ class Context {
   made(type, kind) { return type[0] === kind ? new Row(type) : fail("java.lang.IllegalStateException", "Function argument is not a " + (kind === "udt" ? "UDT" : "tuple type") + " but a " + (type[0] === "text" ? "varchar" : type[0])) }
   newArgument(key, kind) { return this.made(this.argument(key), kind) }
   newReturn(kind) { return this.made(this.returned, kind) }
-  newUser(name) { const type = this.userTypes[name]; return type === undefined ? illegal("No UDT named " + name + " in this function's keyspace") : new Row(type) }
+  newTuple(written) { return this.made(shapeOfText(J.some(written, null), this.userTypes), "tuple") }
+  newUser(name) { const type = this.userTypes[name]; return !Object.hasOwn(this.userTypes, name) ? illegal("No UDT named " + name + " in this function's keyspace") : new Row(type) }
 }
 
 /** Wraps a body for the host: wires in, a wire out. What the body throws leaves as text. */

@@ -24,6 +24,8 @@ class Iterator {
     return this.step(this.last)
   }
   previous() { if (this.at <= 0) noElement(); this.last = --this.at; return this.step(this.last) }
+  set(value) { if (this.last < 0) fail("java.lang.IllegalStateException", null); this.of.set(this.last, value) }
+  add(value) { this.of.insert(this.at++, value); this.last = -1; this.changes = this.of.changes }
   remove() {
     if (this.last < 0) fail("java.lang.IllegalStateException", null)
     this.of.removeAt(this.last)
@@ -53,24 +55,42 @@ class Collection {
 class List extends Collection {
   constructor(values = [], access = "all") { super(); this.a = values; this.access = access }
   changing() { if (this.access !== "all") unsupported(); this.changes++ }
-  at(index) { return index >= 0 && index < this.a.length ? index : outOfBounds(index, this.a.length) }
+  at(index) { return index >= 0 && index < this.size() ? index : outOfBounds(index, this.size()) }
+  gap(index) { return index >= 0 && index <= this.size() ? index : fail("java.lang.IndexOutOfBoundsException", "Index: " + index + ", Size: " + this.size()) }
   size() { return this.a.length }
   get(index) { return this.a[this.at(index)] }
   set(index, value) { if (this.access === "none") unsupported(); const before = this.a[this.at(index)]; this.a[index] = value; return before }
   add(value) { this.changing(); this.a.push(value); return true }
-  insert(index, value) { this.changing(); if (index < 0 || index > this.a.length) fail("java.lang.IndexOutOfBoundsException", "Index: " + index + ", Size: " + this.a.length); this.a.splice(index, 0, value) }
+  insert(index, value) { this.changing(); this.a.splice(this.gap(index), 0, value) }
   insertAll(index, values) { for (const value of elementsOf(values)) this.insert(index++, value); return true }
   removeAt(index) { this.changing(); return this.a.splice(this.at(index), 1)[0] }
   remove(value) { const index = this.indexOf(value); if (index < 0) { if (this.access !== "all") unsupported(); return false } this.removeAt(index); return true }
   clear() { this.changing(); this.a.length = 0 }
-  indexOf(value) { for (let at = 0; at < this.a.length; at++) if (J.equals(value, this.a[at])) return at; return -1 }
-  lastIndexOf(value) { for (let at = this.a.length - 1; at >= 0; at--) if (J.equals(value, this.a[at])) return at; return -1 }
+  indexOf(value) { return this.a.findIndex((one) => J.equals(value, one)) }
+  lastIndexOf(value) { return this.a.findLastIndex((one) => J.equals(value, one)) }
   contains(value) { return this.indexOf(value) >= 0 }
-  subList(from, to) { if (from < 0) fail("java.lang.IndexOutOfBoundsException", "fromIndex = " + from); if (to > this.a.length) fail("java.lang.IndexOutOfBoundsException", "toIndex = " + to); if (from > to) illegal("fromIndex(" + from + ") > toIndex(" + to + ")"); return new List(this.a.slice(from, to), "none") }
+  subList(from, to) { if (from < 0) fail("java.lang.IndexOutOfBoundsException", "fromIndex = " + from); if (to > this.a.length) fail("java.lang.IndexOutOfBoundsException", "toIndex = " + to); if (from > to) illegal("fromIndex(" + from + ") > toIndex(" + to + ")"); return new SubList(this, from, to) }
   sort(order) { if (this.access === "none") unsupported(); this.a.sort(order === null ? J.compare : (a, b) => order.compare(a, b)); this.changes++ }
-  iterator(at = 0) { return new Iterator(this, at, (index) => this.a[index]) }
-  equals(other) { return other === this || (other instanceof List && other.a.length === this.a.length && this.a.every((value, index) => J.equals(value, other.a[index]))) }
+  iterator(at = 0) { return new Iterator(this, at, (index) => this.get(index)) }
+  equals(other) { return other === this || (other instanceof List && other.a.length === this.a.length && this.a.every((value, index) => J.equals(value, other.get(index)))) }
   hashCode() { let hash = 1; for (const value of this.a) hash = (Math.imul(31, hash) + J.hash(value)) | 0; return hash }
+}
+/** A window on a list. It is void once the list has grown or shrunk by another way than through it. */
+class SubList extends List {
+  constructor(whole, from, to) {
+    super([], whole.access)
+    Object.assign(this, { whole, from, count: to - from, changes: whole.changes })
+    Object.defineProperty(this, "a", { get: () => whole.a.slice(from, from + this.size()) })
+  }
+  size() { return this.whole.changes === this.changes ? this.count : fail("java.util.ConcurrentModificationException", null) }
+  resized(by) { this.count += by; this.changes = this.whole.changes }
+  get(index) { return this.whole.get(this.from + this.at(index)) }
+  set(index, value) { return this.whole.set(this.from + this.at(index), value) }
+  add(value) { this.insert(this.count, value); return true }
+  insert(index, value) { this.whole.insert(this.from + this.gap(index), value); this.resized(1) }
+  removeAt(index) { const value = this.whole.removeAt(this.from + this.at(index)); this.resized(-1); return value }
+  clear() { while (this.size() > 0) this.removeAt(this.count - 1) }
+  sort(order) { const copy = new List(this.a); copy.sort(order); copy.a.forEach((value, index) => this.set(index, value)) }
 }
 class LinkedList extends List {
   first(isRequired = true) { return this.a.length > 0 ? this.a[0] : isRequired ? noElement() : null }
@@ -190,17 +210,10 @@ class TreeMap extends Mapping {
   near(key, side, isItself) { const at = this.position(key); if (this.isHit && isItself) return this.sorted[at]; return this.sorted[side < 0 ? at - 1 : this.isHit ? at + 1 : at] ?? null }
   end(side) { return this.sorted[side < 0 ? 0 : this.sorted.length - 1] ?? null }
   take(side) { const entry = this.end(side); if (entry !== null) this.remove(entry.key); return entry }
-  range(from, to, isFrom = true, isTo = false) {
-    const part = new TreeMap(this.order)
-    const start = from === undefined ? 0 : this.position(from) + (from !== undefined && this.isHit && !isFrom ? 1 : 0)
-    const end = to === undefined ? this.sorted.length : this.position(to) + (this.isHit && isTo ? 1 : 0)
-    part.sorted = this.sorted.slice(start, end)
-    return part
-  }
-  descending() { const other = new TreeMap(J.reversed(this.order)); other.sorted = this.sorted.toReversed(); return other }
 }
 named("java.util.HashMap", HashMap); named("java.util.LinkedHashMap", LinkedHashMap); named("java.util.TreeMap", TreeMap)
 J.keyOf = (entry, isRequired = false) => entry === null ? (isRequired ? noElement() : null) : entry.key
+J.textOr = (value, other) => value === null ? other : J.text(value)
 J.required = (value) => value ?? noElement()
 
 /** Equal to every set with the same elements. */

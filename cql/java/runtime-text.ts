@@ -1,4 +1,4 @@
-// Second part of what Java bodies stand on in the sandbox: String, StringBuilder, parsing and formatting of numbers, patterns.
+// Second part of what Java bodies stand on in the sandbox: String, StringBuilder, parsing and formatting of numbers.
 export const TEXT_RUNTIME = String.raw`
 const textIndex = (message) => fail("java.lang.StringIndexOutOfBoundsException", message)
 J.charAt = (text, index) => { const code = text.charCodeAt(index); return Number.isNaN(code) ? textIndex("String index out of range: " + index) : code }
@@ -52,41 +52,6 @@ J.bytesText = (bytes) => {
   return text
 }
 
-/** Java's patterns are JavaScript's but for a few things, which are refused rather than read otherwise. */
-const patterns = (pattern, flags) => {
-  const other = /(?:[*+?}]\+)|\(\?[>a-zA-Z-]|&&|\\[zZAGRXhHV]|\\p\{(?!L\}|Lu\}|Ll\}|N\}|Nd\}|P\}|S\}|Z\}|Alpha|Digit|Alnum|Upper|Lower|Punct|Space)/.exec(pattern)
-  if (other !== null) fail("java.util.regex.PatternSyntaxException", other[0] + " is not available in patterns near index " + other.index + "\n" + pattern)
-  const sets = { Alpha: "a-zA-Z", Digit: "0-9", Alnum: "a-zA-Z0-9", Upper: "A-Z", Lower: "a-z", Punct: "!-\\/:-@\\[-${"`"}{-~", Space: " \\t\\n\\x0B\\f\\r" }
-  let isInSet = false
-  const text = pattern.replace(/\\Q([\s\S]*?)(?:\\E|$)|\\p\{(\w+)\}|\\[\s\S]|[[\]]/g, (all, quoted, set) => {
-    if (quoted !== undefined) return quoted.replace(/[\\^$.*+?()[\]{}|\/-]/g, "\\$&")
-    if (sets[set] !== undefined) return isInSet ? sets[set] : "[" + sets[set] + "]"
-    if (all === "[" || all === "]") isInSet = all === "["
-    if (all === "\\s") return isInSet ? " \\t\\n\\x0B\\f\\r" : "[ \\t\\n\\x0B\\f\\r]"
-    if (all === "\\S" && !isInSet) return "[^ \\t\\n\\x0B\\f\\r]"
-    return /^\\[^a-zA-Z0-9\\^$.*+?()[\]{}|\/-]$/.test(all) ? all.slice(1) : all
-  })
-  try { return new RegExp(text, flags + "u") } catch (error) { return fail("java.util.regex.PatternSyntaxException", String(error.message) + "\n" + pattern) }
-}
-J.matches = (text, pattern) => patterns("^(?:" + pattern + ")$", "").test(text)
-const replacementOf = (replacement, found) => replacement.replace(/\\([\s\S])|\$(\d)|\$\{(\w+)\}/g, (_, literal, group) => literal ?? (Number(group) < found.length ? found[Number(group)] ?? "" : fail("java.lang.IndexOutOfBoundsException", "No group " + group)))
-J.replaceAll = (text, pattern, replacement, flags) => text.replace(patterns(pattern, flags), (...found) => replacementOf(replacement, found.slice(0, found.findIndex((one) => typeof one === "number"))))
-J.split = (text, pattern, limit) => {
-  if (text === "") return [""]
-  const parts = [], expression = patterns(pattern, "g")
-  let from = 0, found
-  while ((limit <= 0 || parts.length < limit - 1) && (found = expression.exec(text)) !== null) {
-    const end = found.index + found[0].length
-    if (found[0] === "") expression.lastIndex++
-    if (end === 0 || (found[0] === "" && found.index >= text.length)) continue
-    parts.push(text.slice(from, found.index))
-    from = end
-  }
-  parts.push(text.slice(from))
-  while (limit === 0 && parts.length > 1 && parts[parts.length - 1] === "") parts.pop()
-  return limit === 0 && parts.length === 1 && parts[0] === "" && from > 0 ? [] : parts
-}
-
 const notNumber = (text, radix) => fail("java.lang.NumberFormatException", text === null ? "Cannot parse null string" : 'For input string: "' + text + '"' + (radix === 10 ? "" : " under radix " + radix))
 const whole = (text, radix) => {
   if (text === null) return notNumber(text, radix)
@@ -112,6 +77,8 @@ J.parseFloating = (text) => {
 }
 J.inRadix = (value, radix) => value.toString(radix >= 2 && radix <= 36 ? radix : 10)
 J.unsignedText = (value, radix) => (typeof value === "bigint" ? unsigned(64, value) : value >>> 0).toString(radix)
+J.rotated = (value, by) => typeof value === "bigint" ? BigInt.asIntN(64, value << BigInt(by & 63) | unsigned(64, value) >> BigInt(-by & 63)) : value << by | value >>> -by
+J.withSign = (value, of) => of < 0 || Object.is(of, -0) ? -Math.abs(value) : Math.abs(value)
 J.bitCount = (value) => { let count = 0; for (let left = unsigned(64, BigInt(value)); left !== 0n; left &= left - 1n) count++; return count }
 J.leadingZeros = (value) => { const high = Number(unsigned(64, value) >> 32n); return high === 0 ? 32 + Math.clz32(Number(unsigned(32, value))) : Math.clz32(high) }
 J.trailingZeros = (value) => { const low = value & -value; return value === 0n ? 64 : 63 - J.leadingZeros(low) }

@@ -106,3 +106,11 @@ test("numbers whose digits would take seconds are refused", () => {
 test("a body has a greatest length", () => {
   expect(run(`return 1; ${" ".repeat(100_000)}`)).toBe("Line 1: The body is longer than 100000 characters\n")
 })
+
+test.each([["a*+", "*+"], ["[a[b]]", "["], ["[a&&b]", "&&"], ["a(?i)b", "(?i"], ["(?>a)", "(?>"]])("the pattern %s is refused, not read otherwise", (pattern, piece) => {
+  expect(run(`return "a".split("${pattern}").length;`)).toContain(`PatternSyntaxException: ${piece} is not available in patterns`)
+})
+
+test("a pattern that backtracks without end is stopped", () => {
+  expect(run('return "a".repeat(60).matches("(a*)*b") ? 1 : 0;')).toBe("ran longer than 20ms")
+})
