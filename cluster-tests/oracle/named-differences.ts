@@ -1,7 +1,7 @@
 // Differences on purpose, as far as the generator meets them: each name is one of COMPAT.md's, and its rule knows the
 // difference by what both servers say. A rule is as narrow as its name: whatever else differs fails the run.
 import { type CellTest, type Difference, NAME, cellsOf, columnsWith, differsOnlyIn, isNotApplied, schemaText } from "./difference.ts"
-import { refusalOf } from "./questions.ts"
+import { type Answered, refusalOf } from "./questions.ts"
 
 type Rule = (difference: Difference) => boolean
 
@@ -28,6 +28,7 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
   // Cassandra's bytes have a length of -1 in them.
   "null-in-literals": ({ statement }) => (_, theirs) => /^SELECT(.*[ (]| )[[{]/s.test(statement) && /0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs),
   "nan-bits": () => (ours, theirs) => ours === theirs.replaceAll(/0xff(c00000|f8000000000000)\b/g, "0x7f$1"),
+  "equal-clusterings": () => (ours, theirs, heading) => /^c\d+(?: x|"q)? decimal$/i.test(heading) && withoutZeros(ours) === withoutZeros(theirs),
   "overlapping-slices": ({ statement }) => (ours, theirs, heading) =>
     new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && / (map|set)</.test(heading)
       && (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
@@ -61,7 +62,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   "readded-after-compaction": (difference) => isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
   "lists-beside-conditions": ({ statement, ours, theirs }) => / IF /.test(statement) && statement.includes(";") && ours.at(-1) === "true" && refusalOf(theirs).endsWith(" a list which is null"),
   "equal-in-indexes": isSearchForDecimal,
-  "nan-bits": isPartitionOfNaN,
+  "nan-bits": (difference) => isPartitionOfNaN(difference) || isViewPartitionOfNaN(difference),
+  "readded-user-types": isUserTypeAddedAgain,
+  "rewritten-statics": isStaticRowAfterDeletion,
   "static-contains": isAfterRemovalFromStatic,
   "pages-of-rows": isPageOfGroupsOfRows,
   "static-indexes": isPartOfPartitionByStaticIndex,
@@ -150,12 +153,22 @@ function isFilterBesideIndex(difference: Difference): boolean {
 
 /** A view whose partition key has a clustering column of its table, of a type whose equal values can have other bytes. */
 function isTokenOfKeyForm(difference: Difference): boolean {
-  const { statement, ours, theirs } = difference
-  const key = new RegExp(String.raw`VIEW ${/ FROM (w\d+)/.exec(statement)?.[1]} AS .* PRIMARY KEY \(\((.*?)\)`).exec(schemaText(difference))?.[1]?.split(", ") ?? []
+  const key = viewKeyOf(difference)
   const hasForms = columnsWith(difference, String.raw`${WITHIN_TYPE}(?:decimal|tuple|u\d)`).some((name) => /^"?[cr]/i.test(name) && key.includes(name))
+  return hasForms && followsFromTokens(difference)
+}
+
+/** The partition key of the view that is read; empty for a table. */
+function viewKeyOf(difference: Difference): string[] {
+  return new RegExp(String.raw`VIEW ${/ FROM (w\d+)/.exec(difference.statement)?.[1]} AS .* PRIMARY KEY \(\((.*?)\)`).exec(schemaText(difference))?.[1]?.split(", ") ?? []
+}
+
+/** A partition with another token would explain it. */
+function followsFromTokens(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
   // Columns beside an aggregate are those of the first row.
   const isOneGroup = ours.length <= 3 && ours.length === theirs.length && /\b(count|min|max|sum|avg)\(/i.test(statement)
-  return hasForms && isAnsweredByBoth(difference) && (statement.includes("token(") || isOneGroup || isOtherOrder(difference))
+  return isAnsweredByBoth(difference) && (statement.includes("token(") || isOneGroup || isOtherOrder(difference))
 }
 
 /** `behind`: what follows its DROP in the schema. `tables`: finds those that count. */
@@ -164,6 +177,10 @@ function isOfReaddedColumn(difference: Difference, behind: string, tables: RegEx
   const counted = new Set([...schema.matchAll(tables)].map(([, table]) => table))
   const readded = [...schema.matchAll(new RegExp(String.raw`TABLE (t\d+) DROP (${NAME})${behind}`, "gs"))]
   return isAnsweredByBoth(difference) && readded.some(([, table, name = ""]) => counted.has(table) && concerns(difference, name))
+}
+
+function withoutZeros(decimal: string): string {
+  return /^-?\d+\.\d+$/.test(decimal) ? decimal.replace(/\.?0*$/, "") : decimal
 }
 
 function unquoted(name: string): string {
@@ -202,6 +219,30 @@ function isPartitionOfNaN(difference: Difference): boolean {
   return keys.some((name) => concerns(difference, name)) && others(ours) === others(theirs)
 }
 
+/** Cassandra has shown a NaN of a column of the view's partition key, now or earlier. */
+function isViewPartitionOfNaN(difference: Difference): boolean {
+  const keys = columnsWith(difference, "float|double").filter((name) => viewKeyOf(difference).includes(name))
+  const showsNaN = ({ question, theirs }: Answered): boolean =>
+    theirs.some((line) => cellsOf(line).includes("NaN")) && keys.some((name) => concerns({ statement: question.requests[0]?.text ?? "", theirs }, name))
+  return keys.length > 0 && followsFromTokens(difference) && [difference, ...difference.history].some(showsNaN)
+}
+
+/** With the very type that it had. */
+function isUserTypeAddedAgain(difference: Difference): boolean {
+  const column = /^ALTER TABLE \w+ ADD (.*<u\d+>.*)/.exec(difference.statement)?.[1]
+  return column !== undefined && schemaText(difference).includes(column) && !refusalOf(difference.ours) && /Cannot re-add .* previous type .*tuple</.test(refusalOf(difference.theirs))
+}
+
+/** Cassandra's index of a partition key column lacks rows without clusterings, and nothing else, of a table that has lost a partition. */
+function isStaticRowAfterDeletion(difference: Difference): boolean {
+  const { statement, history, ours, theirs } = difference
+  const deletion = new RegExp(`DELETE FROM ${/ FROM (t\d+)/.exec(statement)?.[1]} (?![^;]*\\b[cC]\\d+\\b)`)
+  const clustering = cellsOf(ours[0]).findIndex((heading) => /^c\d/i.test(heading))
+  const others = ours.filter((line) => theirs.includes(line) || cellsOf(line)[clustering] !== "null")
+  return others.join("\n") === theirs.join("\n") && columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name))
+    && history.some(({ question }) => question.requests.some(({ text }) => deletion.test(text)))
+}
+
 function isAfterRemovalFromStatic(difference: Difference): boolean {
   const { statement, history } = difference
   const isRemovedFrom = (name: string): boolean =>
@@ -215,7 +256,7 @@ function isOfAlteredTypeInVector(difference: Difference): boolean {
 }
 
 /** The statement or its answer has the column. */
-function concerns({ statement, theirs }: Difference, name: string): boolean {
+function concerns({ statement, theirs }: Pick<Difference, "statement" | "theirs">, name: string): boolean {
   return new RegExp(String.raw`\b${/\w+/.exec(name)?.[0]}\b`).test([statement, ...theirs.slice(0, 2)].join(" "))
 }
 

@@ -3,6 +3,7 @@
 import { InvalidRequestError } from "../../cql/errors.ts"
 import type { WritePlan } from "../../cql/plan.ts"
 import type { BatchType } from "../../cql/request.ts"
+import { inHashOrder, textHash } from "../../cql/statements/hash-order.ts"
 import { mutationKey } from "../../data/mutation.ts"
 import type { Schema } from "../../data/schema.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
@@ -33,7 +34,7 @@ export function batchWarnings(
   if (count === 1 || (!isLarge && (count <= warnPartitions || !isUnlogged))) return null
   const partitions = countPartitions(mutations, schema)
   if (partitions === 1) return null
-  const tables = [...new Set(plans.map(({ table }) => `${table.keyspace}.${table.name}`))].join(", ")
+  const tables = inHashOrder([...new Set(plans.map(({ table }) => `${table.keyspace}.${table.name}`))], textHash).join(", ")
   const warnings: string[] = []
   if (mutations.length > failBytes) throw new InvalidRequestError("Batch too large")
   if (isLarge) warnings.push(`Batch for [${tables}] is of size ${mutations.length}, exceeding specified threshold of ${warnBytes} by ${mutations.length - warnBytes}.`)

@@ -2,10 +2,11 @@
 import { Buffer } from "../../runtime/pure.ts"
 import type { Term } from "../language/ast-terms.ts"
 import { typeNodeText } from "../schema/types.ts"
+import { inHashOrder } from "./hash-order.ts"
 
 /** As messages and the names of result columns have it: a quotation mark within a string is not doubled there. */
 export function termText(term: Term): string {
-  return textOf(term, { quote: plainQuotes, fields: inHashOrder })
+  return textOf(term, { quote: plainQuotes, fields: hashedFields })
 }
 
 /** As `termText`, of what is itself selected: its fields stay in their order. */
@@ -66,12 +67,6 @@ export function quoteString(text: string): string {
 }
 
 /** Cassandra keeps the fields of a literal in a hash table of Java's, and shows them as they lie there. */
-function inHashOrder(fields: Fields): Fields {
-  let size = 16
-  while (fields.length > 0.75 * size) size *= 2
-  const placeOf = (name: string): number => {
-    const hash = Buffer.from(name).reduceRight((sum, byte) => (Math.imul(31, sum) + ((byte << 24) >> 24)) | 0, 1)
-    return (hash ^ (hash >>> 16)) & (size - 1)
-  }
-  return fields.toSorted((a, b) => placeOf(a.name) - placeOf(b.name))
+function hashedFields(fields: Fields): Fields {
+  return inHashOrder(fields, ({ name }) => Buffer.from(name).reduceRight((sum, byte) => (Math.imul(31, sum) + ((byte << 24) >> 24)) | 0, 1))
 }

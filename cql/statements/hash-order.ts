@@ -1,0 +1,17 @@
+// Some of Cassandra's messages list things as they lie in a hash table of Java's.
+
+/** `items`: in the order in which they were put there. */
+export function inHashOrder<T>(items: readonly T[], hashOf: (item: T) => number): T[] {
+  let size = 16
+  while (items.length > 0.75 * size) size *= 2
+  const placeOf = (item: T): number => {
+    const hash = hashOf(item)
+    return (hash ^ (hash >>> 16)) & (size - 1)
+  }
+  return items.toSorted((a, b) => placeOf(a) - placeOf(b))
+}
+
+/** Java's `String.hashCode`. */
+export function textHash(text: string): number {
+  return text.split("").reduce((sum, unit) => (Math.imul(31, sum) + unit.charCodeAt(0)) | 0, 0)
+}
