@@ -5,6 +5,7 @@ import { createHash, hash as hashOnce } from "node:crypto"
 import { createRequire } from "node:module"
 import { constants, crc32 as zlibCrc32, deflateSync, inflateSync, zstdCompressSync, zstdDecompressSync } from "node:zlib"
 import { Lz4, MAX_BYTES as LZ4_MAX_BYTES } from "./lz4.ts"
+import { isSnappyBlock } from "./snappy-block.ts"
 
 export { LZ4_MAX_BYTES }
 
@@ -89,7 +90,9 @@ export function snappyCompress(bytes: Uint8Array): Buffer {
 
 /** What a Snappy block holds. Throws when the block is damaged or promises more than `maxSize` bytes. */
 export function snappyDecompress(bytes: Uint8Array, maxSize: number): Buffer {
-  return snappy().uncompress(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength), maxSize)
+  const block = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  if (!isSnappyBlock(block)) throw new Error("a damaged Snappy block")
+  return snappy().uncompress(block, maxSize)
 }
 
 /** One LZ4 block, without any length header. `dictionary`: bytes that whoever decompresses it has too. REQUIRES: none for more than LZ4_MAX_BYTES. */

@@ -1,0 +1,36 @@
+// Checks a Snappy block before the library reads it. That takes a length of four bytes for a signed number, and so can be made to go
+// back and round for ever; and it does not look whether a block holds as much as it promises.
+//
+// A block: its plain size as a varint, then elements. The low two bits of an element's first byte say what it is: 0 a literal, else a
+// copy of earlier bytes, whose distance follows in 1, 2 or 4 bytes. Little-endian.
+
+/** Longer literals have their length in the next 1 to 4 bytes. */
+const SHORT_LITERAL = 60
+
+export function isSnappyBlock(block: Buffer): boolean {
+  let at = 0
+  let promised = 0
+  for (let byte = 0x80; byte >= 0x80; at++) {
+    if (at === block.length || at === 5) return false
+    byte = block[at] as number
+    promised += (byte & 0x7f) * 2 ** (7 * at)
+  }
+  let size = 0
+  while (at < block.length) {
+    const kind = (block[at] as number) & 3
+    const upper = (block[at++] as number) >> 2
+    const width = kind === 0 ? Math.max(0, upper + 1 - SHORT_LITERAL) : 1 << (kind - 1)
+    if (at + width > block.length) return false
+    const operand = width === 0 ? upper : block.readUIntLE(at, width)
+    at += width
+    if (kind === 0) {
+      at += operand + 1
+      size += operand + 1
+    } else {
+      const distance = kind === 1 ? operand + ((upper >> 3) << 8) : operand
+      if (distance === 0 || distance > size) return false
+      size += kind === 1 ? (upper & 7) + 4 : upper + 1
+    }
+  }
+  return at === block.length && size === promised
+}
