@@ -55,8 +55,8 @@ const CAMPAIGNS: readonly Campaign[] = [
     environment: () => ({ GROW_TO: "6", GROW_ROWS: "20000" }), log: /(add|remove|replace)\b.*: [\d.]+ s/g,
   },
   {
-    name: "Raft", file: "node/raft/raft.test.ts", unit: "seeds, the same in each round", perRound: 2000,
-    environment: (_first, count) => ({ RAFT_SEEDS: String(count) }),
+    name: "Raft", file: "node/raft/raft.test.ts", unit: "seeds", perRound: 2000,
+    environment: (first, count) => ({ RAFT_FIRST_SEED: String(first), RAFT_SEEDS: String(count) }),
   },
   {
     name: "backups", file: "cluster-tests/processes/backup.test.ts", unit: "restores into another size", perRound: 1,

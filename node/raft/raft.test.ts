@@ -213,7 +213,8 @@ class History {
 
 test("what was committed stays, and a term has one leader, whatever is lost, late or restarted", () => {
   const only = process.env["RAFT_SEED"]
-  const seeds = only === undefined ? Array.from({ length: Number(process.env["RAFT_SEEDS"] ?? 100) }, (_, index) => index + 1) : [Number(only)]
+  const first = Number(process.env["RAFT_FIRST_SEED"] ?? 1)
+  const seeds = only === undefined ? Array.from({ length: Number(process.env["RAFT_SEEDS"] ?? 100) }, (_, index) => index + first) : [Number(only)]
   let committed = 0
   for (const seed of seeds) {
     try {
