@@ -32,6 +32,11 @@ export class InvalidRequestError extends RequestError {
     super(ERROR_CODE.invalid, message)
   }
 }
+export class EmptyKeyError extends InvalidRequestError {
+  constructor() {
+    super("Key may not be empty")
+  }
+}
 export class SyntaxError extends RequestError {
   constructor(message: string) {
     super(ERROR_CODE.syntax, message)

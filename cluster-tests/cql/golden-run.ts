@@ -3,7 +3,7 @@
 //   cql [node=N] [cl=QUORUM] [page=N] [now=SECONDS] [timestamp=MICROS]   statements
 //   prepare [node=N] [cl=..]          one statement, then a line `with VALUE, ...` for each time it is executed;
 //                                     a value is 'text', int N, bigint N, 0xHEX, null or unset
-//                                     $(x*65536) stands for so many x, here and in statements
+//                                     $(x*65536) stands for so many x, here, in statements and, from 10,000 on, in answers
 //   login                             lines `name password`; from then on `as=name` with the commands above is that session
 //   sleep ms=N
 //   partition 1 | 2,3     heal     kill 2     restart 2     flush         on simulated clusters only
@@ -56,7 +56,7 @@ export type GoldenRun = readonly (readonly StatementRun[])[]
 
 /** What belongs under the case's ----. */
 export function outputOf(runs: readonly StatementRun[]): string {
-  return runs.flatMap(({ lines }) => lines).join("\n")
+  return runs.flatMap(({ lines }) => lines).join("\n").replaceAll(/x{10000,}/g, (run) => `$(x*${run.length})`)
 }
 
 /** REQUIRES: the back end holds no keyspace but the system's. */

@@ -26,11 +26,12 @@ const WRONG_VALUES = [
 const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>> = {
   "mask-timeuuid": () => (_ours, _theirs, heading) => heading.includes("db.marshal.LegacyTimeUUIDType'"),
   // Cassandra's bytes have a length of -1 in them.
-  "null-in-literals": ({ statement }) => (_, theirs) => /^SELECT(.*[ (]| )[[{]/s.test(statement) && /0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs),
+  "null-in-literals": (difference) => (ours, theirs, heading) =>
+    /^SELECT(.*[ (]| )[[{]/s.test(difference.statement) && (/0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs) || (heading === "[json] text" && ours === withoutNullNumbers(difference, theirs))),
   "nan-bits": () => (ours, theirs) => ours === theirs.replaceAll(/0xff(c00000|f8000000000000)\b/g, "0x7f$1"),
   "equal-clusterings": () => (ours, theirs, heading) => /^c\d+(?: x|"q)? decimal$/i.test(heading) && withoutZeros(ours) === withoutZeros(theirs),
   "overlapping-slices": ({ statement }) => (ours, theirs, heading) =>
-    new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && / (map|set)</.test(heading)
+    new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && /( |\] list<)(map|set)</.test(heading)
       && (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
   "exact-sums": ({ statement }) => (ours, theirs, heading) => /(sum|avg)\(/.test(/^a\d /.test(heading) ? statement : heading) && isRoundedOtherwise(ours, theirs, heading),
   "element-times": ({ statement }) => (_ours, _theirs, heading) => TIME_OF_ELEMENT.test(statement) && /<list<(big)?int>/.test(heading),
@@ -47,6 +48,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "vector-warnings": ({ ours, theirs }) => theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true && theirs.slice(-ours.length).join("\n") === ours.join("\n"),
   "far-decimals": ({ ours, theirs }) =>
     /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) || refusalOf(theirs).endsWith(" failed: BigInteger would overflow supported range"),
+  "long-messages": isMessageCutElsewhere,
   "first-mistake": isAnotherMistake,
   "element-times": isTimeOfElement,
   "condition-order": ({ statement, ours, theirs }) =>
@@ -57,6 +59,8 @@ const RULES: Readonly<Record<string, Rule>> = {
   "view-long-keys": ({ ours }) => /Key length of \d+ is longer than maximum of 65535 in materialized view/.test(refusalOf(ours)),
   "json-order": (difference) => /^SELECT JSON .* IN .* ORDER BY /s.test(difference.statement) && isOtherOrder(difference),
   "sai-filters": isFilterBesideIndex,
+  "sai-addresses": isRangeOfMixedAddresses,
+  "sai-empty-values": isSearchOverEmptyValue,
   "equal-clusterings": isTokenOfKeyForm,
   "readded-under-views": (difference) => isOfReaddedColumn(difference, String.raw`(?=.*TABLE \1 ADD \2 )`, /(?: FROM|INDEX [^(;]*?ON) (t\d+) (?!\((?!"?[kc]\d))/gi),
   "readded-after-compaction": (difference) => isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
@@ -65,6 +69,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "nan-bits": (difference) => isPartitionOfNaN(difference) || isViewPartitionOfNaN(difference),
   "readded-user-types": isUserTypeAddedAgain,
   "rewritten-statics": isStaticRowAfterDeletion,
+  "rewritten-rows": isOlderRowAfterDeletion,
   "static-contains": isAfterRemovalFromStatic,
   "pages-of-rows": isPageOfGroupsOfRows,
   "static-indexes": isPartOfPartitionByStaticIndex,
@@ -100,6 +105,12 @@ export function isRefusedByCassandraAlone(theirs: readonly string[]): boolean {
 function isAnotherMistake({ ours, theirs }: Difference): boolean {
   const [mine, other] = [ours, theirs].map((lines) => WRONG_VALUES.map((pattern) => pattern.exec(refusalOf(lines))?.[0]).find((found) => found !== undefined))
   return mine !== undefined && other !== undefined && mine !== other
+}
+
+/** Ours was cut to a third of what a [string] holds, and one begins with the other. */
+function isMessageCutElsewhere({ ours, theirs }: Difference): boolean {
+  const [mine, other] = [refusalOf(ours), refusalOf(theirs)]
+  return mine.replace(/^error \w+: /, "").length === 0xffff / 3 && other !== "" && (mine.startsWith(other) || other.startsWith(mine))
 }
 
 function isTimeOfElement(difference: Difference): boolean {
@@ -151,6 +162,40 @@ function isFilterBesideIndex(difference: Difference): boolean {
   return isAnsweredByBoth(difference) && difference.statement.endsWith(" ALLOW FILTERING") && searchedColumns(difference).length > 0 && (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
 }
 
+/** The rows that we alone have, if nothing else differs; otherwise none. */
+function rowsOnlyHere(difference: Difference): string[] {
+  const { ours, theirs } = difference
+  const isRestAlike = isAnsweredByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
+  return isRestAlike ? ours.filter((line) => !theirs.includes(line)) : []
+}
+
+/** Undefined: the column is not shown. */
+function cellOf({ ours }: Difference, row: string, name: string): string | undefined {
+  return cellsOf(row)[cellsOf(ours[0]).findIndex((heading) => heading.startsWith(`${unquoted(name)} `))]
+}
+
+function isSearchOverEmptyValue(difference: Difference): boolean {
+  const rows = rowsOnlyHere(difference)
+  const bounded = searchedColumns(difference).filter((name) => difference.statement.includes(` ${name} <`) && !difference.statement.includes(` ${name} >`))
+  return rows.length > 0 && rows.every((row) => bounded.some((name) => cellOf(difference, row, name) === "empty"))
+}
+
+/** Every row that only one has shows an IPv4 address where a limit is of IPv6, or the reverse. */
+function isRangeOfMixedAddresses(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
+  const rows = [...ours, ...theirs].filter((line) => ours.includes(line) !== theirs.includes(line))
+  const isMixed = (row: string, name: string): boolean =>
+    [...statement.matchAll(new RegExp(` ${name} [<>]=? '([^']+)'`, "g"))].some(([, limit = ""]) => cellOf(difference, row, name)?.includes(limit.includes(":") ? "." : ":") === true)
+  const addresses = columnsWith(difference, "inet")
+  return isAnsweredByBoth(difference) && searchedColumns(difference).length > 0 && rows.length > 0 && rows.every((row) => addresses.some((name) => isMixed(row, name)))
+}
+
+/** In JSON, Cassandra shows a null number within a list of columns as "". */
+function withoutNullNumbers(difference: Difference, json: string): string {
+  const number = `(?:${columnsWith(difference, "decimal|varint").join("|")})`
+  return json.replaceAll(new RegExp(String.raw`("\[${number}(?:, ${number})*\]": )\[""(?:, "")*\]`, "g"), "$1[]")
+}
+
 /** A view whose partition key has a clustering column of its table, of a type whose equal values can have other bytes. */
 function isTokenOfKeyForm(difference: Difference): boolean {
   const key = viewKeyOf(difference)
@@ -190,6 +235,8 @@ function unquoted(name: string): string {
 /** Decimals of one scale by less than a half (Cassandra rounds at the scale that it has seen so far), floating numbers by their last bits. */
 function isRoundedOtherwise(ours: string, theirs: string, heading: string): boolean {
   const distance = Math.abs(Number(ours) - Number(theirs))
+  // An average halfway between two whole numbers goes to the even one here.
+  if (/avg\(.*\) decimal$/.test(heading) && /^-?\d*[02468]$/.test(ours) && /^-?\d+$/.test(theirs)) return distance === 1
   if (heading.endsWith(" decimal")) return distance > 0 && distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
 }
@@ -241,6 +288,19 @@ function isStaticRowAfterDeletion(difference: Difference): boolean {
   const others = ours.filter((line) => theirs.includes(line) || cellsOf(line)[clustering] !== "null")
   return others.join("\n") === theirs.join("\n") && columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name))
     && history.some(({ question }) => question.requests.some(({ text }) => deletion.test(text)))
+}
+
+/** Cassandra's index of a partition key column lacks rows of its own last reading of the whole table, after a deletion, a search and a write with a timestamp. */
+function isOlderRowAfterDeletion(difference: Difference): boolean {
+  const { statement, history } = difference
+  const [, whole, table, name = ""] = new RegExp(String.raw`^(SELECT .* FROM (t\d+)) WHERE (?="?[kK])(${NAME}) = (?!.* AND )`, "s").exec(statement) ?? []
+  const rows = rowsOnlyHere(difference)
+  if (whole === undefined || rows.length === 0 || !isSearched(difference, name) || searchedColumns(difference).length > 0) return false
+  const texts = history.map(({ question }) => question.requests.map(({ text }) => text).join(";"))
+  const deletedAt = texts.findIndex((text) => text.includes("DELETE ") && text.includes(` FROM ${table} `))
+  const writtenAt = texts.findLastIndex((text) => new RegExp(`(INTO|UPDATE) ${table} .*TIMESTAMP`, "s").test(text))
+  const isSearchedBetween = deletedAt >= 0 && writtenAt > deletedAt && texts.slice(deletedAt, writtenAt).some((text) => text.startsWith("SELECT") && text.includes(` WHERE ${name} = `))
+  return isSearchedBetween && rows.every((row) => history[texts.lastIndexOf(whole)]?.theirs.includes(row) === true)
 }
 
 function isAfterRemovalFromStatic(difference: Difference): boolean {

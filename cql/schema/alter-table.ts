@@ -192,7 +192,7 @@ function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, keyspa
   if (table.compact === true && column.kind === "regular") throw new InvalidRequestError("Cannot drop columns from a COMPACT STORAGE table with clustering columns")
   if (isKey(column)) throw new InvalidRequestError(`Cannot drop PRIMARY KEY column ${name}`)
   if (column.type.kind === "udt" && isMultiCell(column.type)) {
-    throw new InvalidRequestError(`Cannot drop non-frozen column ${name} of user type ${typeName(column.type)}`)
+    throw new InvalidRequestError(`Cannot drop non-frozen column ${column.name} of user type ${typeName(column.type)}`)
   }
   const indexes = dependentIndexes(table, column)
   if (indexes !== null) throw new InvalidRequestError(`Cannot drop column ${name} because it has dependent secondary indexes (${indexes})`)

@@ -17,7 +17,7 @@ import { type ClusteringSlice, type IndexSearch, NO_LIMIT, type ReadCommand } fr
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import { FULL_RANGE, rangeContains, tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { InvalidRequestError, ProtocolError } from "../errors.ts"
+import { EmptyKeyError, InvalidRequestError, ProtocolError } from "../errors.ts"
 import type { Select } from "../plan.ts"
 import type { BoundValues, QueryOptions } from "../request.ts"
 import { topKWarnings } from "./select-ann.ts"
@@ -109,7 +109,12 @@ export class SelectRun implements Select, FiguresSink {
     this.#pageSize = paged ? options.pageSize : Infinity
     this.#page.start(values, nowSeconds, Math.min(this.#pageSize, this.#limit), this.#perPartitionLimit)
     this.#warnings = definition.ann === null ? definition.warnings : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
-    this.#targets = this.#bindTargets(values)
+    try {
+      this.#targets = this.#bindTargets(values)
+    } catch (error) {
+      if (!(error instanceof EmptyKeyError && this.#readsNothing(values))) throw error
+      this.#targets = []
+    }
     this.#slices = this.#bindSlices(values)
     if (this.#slices?.length === 0) this.#targets = []
     this.#figures = definition.figureIndexes === null ? null : new FigureChoice(definition.table, this.#slices)
@@ -128,6 +133,15 @@ export class SelectRun implements Select, FiguresSink {
     if (range === null) return []
     if (where.keys === null) return [{ kind: "range", range }]
     return boundKeys(where.keys, where.token === null ? null : range, values, table.keyForms.partition).map((key) => ({ kind: "key", key }))
+  }
+
+  /** Cassandra refuses an empty key only if it would read it. It does so for static columns beside an empty list of whole clusterings. */
+  #readsNothing(values: BoundValues): boolean {
+    const { table, where, selection } = this.#definition
+    const namesRows = where.clustering.flatMap(({ kind, columns }) => (kind === "slice" ? [] : columns)).length === table.clustering.length
+    // Without a regular column in the selection it fetches all columns.
+    const fetched = selection.fetched.some(({ kind }) => kind === "regular") ? selection.fetched : table.columns
+    return this.#bindSlices(values)?.length === 0 && !(namesRows && fetched.some(({ kind }) => kind === "static"))
   }
 
   #bindSlices(values: BoundValues): readonly ClusteringSlice[] | null {

@@ -7,7 +7,7 @@ import type { ColumnSchema, KeyForms, TableSchema } from "../../data/schema.ts"
 import { FULL_RANGE, MAX_TOKEN, MIN_TOKEN, compareTokens, equalTokens, rangeContains, tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
 import { EVERYTHING, type Slice, comparisonSlices, intersectSlices, normalizeSlices, prefixSlice, toClusteringSlice } from "./clustering-slices.ts"
 import { keyTooLong } from "../statements/equal-values.ts"
@@ -63,7 +63,7 @@ function checkedKey(parts: readonly Buffer[]): Buffer {
   const lengths = parts.map((part) => part.length)
   if (lengths.some((length) => length > MAX_KEY_SIZE)) throw keyTooLong(0, lengths)
   const key = serializePartitionKey(parts)
-  if (key.length === 0) throw new InvalidRequestError("Key may not be empty")
+  if (key.length === 0) throw new EmptyKeyError()
   if (key.length > MAX_KEY_SIZE) throw keyTooLong(key.length, lengths)
   return parts.length === 1 ? Buffer.from(key) : key
 }

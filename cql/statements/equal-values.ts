@@ -5,7 +5,7 @@ import type { ColumnSchema } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import type { TypeOperations } from "../../data/types/operations.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
 import { type Restriction, requiredValue } from "../select/select-restriction.ts"
 import type { CompiledTerm } from "./term.ts"
@@ -61,7 +61,7 @@ export class EqualValues {
   key(values: BoundValues, buffers: SizedBuffers | null = null): Buffer {
     const size = this.#locate(values)
     const count = this.#columns.length
-    if (size === 0 && count === 1) throw new InvalidRequestError("Key may not be empty")
+    if (size === 0 && count === 1) throw new EmptyKeyError()
     const total = count === 1 ? size : size + KEY_OVERHEAD * count
     if (total > MAX_SIZE) throw keyTooLong(total, this.#lengths)
     const key = buffers === null ? Buffer.allocUnsafe(total) : buffers.get(total)

@@ -13,6 +13,9 @@ import type { Constant } from "../language/ast-terms.ts"
 import { encodeConstant } from "./literals.ts"
 import { valueOfText } from "./text-values.ts"
 
+/** Of a member of an object, in UTF-16 units: the limit of Jackson, with which Cassandra reads JSON. */
+const MAX_NAME_LENGTH = 50_000
+
 /** A number by its digits. */
 class JsonNumber {
   readonly text: string
@@ -55,12 +58,18 @@ function endOfFirst(text: string): number {
 
 function parseWhole(text: string): JsonValue {
   // The third argument of a reviver holds the source of a primitive value; the library types do not know it yet.
-  const revive = (_key: string, value: unknown, context?: { readonly source: string }): unknown => {
+  const revive = (key: string, value: unknown, context?: { readonly source: string }): unknown => {
+    if (key.length > MAX_NAME_LENGTH) throw nameTooLong(key)
     if (typeof value === "number") return new JsonNumber(context?.source ?? String(value))
     const isObject = typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof JsonNumber) && !(value instanceof Map)
     return isObject ? new Map(Object.entries(value)) : value
   }
   return JSON.parse(text, revive) as JsonValue
+}
+
+function nameTooLong(name: string): SyntaxError {
+  const limit = `${MAX_NAME_LENGTH}, from \`StreamReadConstraints.getMaxNameLength()\``
+  return new SyntaxError(`com.fasterxml.jackson.core.exc.StreamConstraintsException: Name length (${name.length}) exceeds the maximum allowed (${limit})`)
 }
 
 /** Null for a JSON null. Throws InvalidRequestError. */

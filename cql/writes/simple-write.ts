@@ -12,7 +12,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { type ToCanonicalForm, canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
 import type { TypeOperations } from "../../data/types/operations.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
 import type { EncodeContext } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
 import { emptyClustering, neverEmptyClustering } from "../schema/compact.ts"
@@ -133,7 +133,7 @@ export class SimpleWrite {
   #beginSingle(writer: MutationWriter, values: BoundValues): void {
     const source = this.#key[0] as Source
     const size = sizeOf(source, values)
-    if (size === 0) throw new InvalidRequestError("Key may not be empty")
+    if (size === 0) throw new EmptyKeyError()
     if (size > MAX_KEY_SIZE) throw keyTooLong(size, [size])
     if (source.marker < 0) {
       writer.begin(source.constant, 0, size)
