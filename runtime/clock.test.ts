@@ -142,6 +142,18 @@ describe("real clock", () => {
     expect(clock.nowMicros() - before).toBeLessThan(60_000_000)
   })
 
+  it("is not put back by a pause between its looks at the two clocks", () => {
+    Date.now = () => {
+      Date.now = realNow
+      const wallMs = realNow()
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3)
+      return wallMs
+    }
+    const clock = new RealClock()
+    const wallMs = Date.now()
+    expect(clock.nowMicros() / 1000).toBeGreaterThan(wallMs - 1.5)
+  })
+
   it("takes a delay longer than setTimeout does", async () => {
     const clock = new RealClock()
     let called = false

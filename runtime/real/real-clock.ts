@@ -7,6 +7,7 @@
 import type { Clock, Timer } from "../clock.ts"
 
 const MAX_DRIFT_MS = 5
+const OFFSET_LOOKS = 4
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 class RealTimer implements Timer {
@@ -36,8 +37,16 @@ class RealTimer implements Timer {
   }
 }
 
+/**
+ * Up to a millisecond too little. The most of several looks: a thread that loses its core within one would be behind by that pause from
+ * then on, and its timestamps with it.
+ */
+function offsetMs(): number {
+  return Math.max(...Array.from({ length: OFFSET_LOOKS }, () => Date.now() - performance.now()))
+}
+
 export class RealClock implements Clock {
-  #offsetMs = Date.now() - performance.now()
+  #offsetMs = offsetMs()
   #turnEnd: (() => void)[] = []
   readonly #runTurnEnd = (): void => {
     const callbacks = this.#turnEnd
@@ -48,7 +57,7 @@ export class RealClock implements Clock {
   nowMicros(): number {
     const elapsedMs = performance.now()
     const wallMs = Date.now()
-    if (Math.abs(this.#offsetMs + elapsedMs - wallMs) > MAX_DRIFT_MS) this.#offsetMs = wallMs - elapsedMs
+    if (Math.abs(this.#offsetMs + elapsedMs - wallMs) > MAX_DRIFT_MS) this.#offsetMs = offsetMs()
     return Math.floor((this.#offsetMs + elapsedMs) * 1000)
   }
 
