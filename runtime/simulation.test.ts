@@ -1,8 +1,8 @@
 // Determinism itself, a node that dies and comes back, and the stubs that keep real time and randomness out.
 import { randomBytes } from "node:crypto"
-import { afterEach, describe, expect, it } from "vitest"
+import { describe, expect, it } from "vitest"
 import { LANE } from "./network.ts"
-import { AmbientError, installAmbientStubs } from "./simulated/ambient.ts"
+import { AmbientError, withAmbientStubs } from "./simulated/ambient.ts"
 import { createSimulation } from "./simulated/simulation.ts"
 import type { SimulatedProcess, Simulation } from "./simulated/simulation.ts"
 
@@ -140,25 +140,33 @@ describe("simulation", () => {
 })
 
 describe("ambient stubs", () => {
-  let restore = (): void => {}
-  afterEach(() => restore())
+  const calls: (() => unknown)[] = [
+    () => Date.now(), () => new Date(), () => Date(), () => setTimeout(() => {}, 1), () => clearInterval(setInterval(() => {}, 1)), () => setImmediate(() => {}),
+    () => Math.random(), () => performance.now(), () => crypto.randomUUID(), () => crypto.getRandomValues(new Uint8Array(1)),
+    () => randomBytes(1), () => process.hrtime(), () => process.hrtime.bigint(),
+  ]
+
+  it("leave alone what the simulation did not start", async () => {
+    const stranger = new Promise((resolve) => setTimeout(resolve, 1)).then(() => calls.map((call) => call()))
+    expect(await withAmbientStubs(() => stranger)).toHaveLength(calls.length)
+  })
+
+  it("reach into every event", () => withAmbientStubs(async () => {
+    const simulation = createSimulation(1)
+    simulation.clock.after(5, () => simulation.clock.after(5, () => Math.random()))
+    await expect(simulation.run(() => false)).rejects.toThrow("random in a simulation")
+  }))
 
   it("make real time and randomness throw, and take nothing else away", async () => {
     const before = [Date, setTimeout, Math.random, performance.now, randomBytes]
-    restore = installAmbientStubs()
-    const calls: (() => unknown)[] = [
-      () => Date.now(), () => new Date(), () => Date(), () => setTimeout(() => {}, 1), () => setInterval(() => {}, 1), () => setImmediate(() => {}),
-      () => Math.random(), () => performance.now(), () => crypto.randomUUID(), () => crypto.getRandomValues(new Uint8Array(1)),
-      () => randomBytes(1), () => process.hrtime(), () => process.hrtime.bigint(),
-    ]
-    for (const call of calls) expect(call, call.toString()).toThrow(call.toString().includes("bigint") ? TypeError : AmbientError)
-    expect(new Date(0).toISOString()).toBe("1970-01-01T00:00:00.000Z")
-    expect(new Date(0)).toBeInstanceOf(Date)
-    expect(Date.UTC(1970, 0, 2)).toBe(86_400_000)
-    // The simulator runs all the same.
-    expect((await run(7, faults)).hash).toMatch(/^[0-9a-f]{16}$/)
-    restore()
-    restore = () => {}
+    await withAmbientStubs(async () => {
+      // The simulator runs all the same.
+      expect((await run(7, faults)).hash).toMatch(/^[0-9a-f]{16}$/)
+      for (const call of calls) expect(call, call.toString()).toThrow(AmbientError)
+      expect(new Date(0).toISOString()).toBe("1970-01-01T00:00:00.000Z")
+      expect(new Date(0)).toBeInstanceOf(Date)
+      expect(Date.UTC(1970, 0, 2)).toBe(86_400_000)
+    })
     expect([Date, setTimeout, Math.random, performance.now, randomBytes]).toEqual(before)
     expect(Date.now()).toBeGreaterThan(0)
     expect(Math.random()).toBeLessThan(1)

@@ -91,8 +91,8 @@ export class MembershipChanges {
     await this.#until(() => cluster.state.move === null)
   }
 
-  /** No loss of power: with a log that is synced now and then it may take acknowledged writes. */
-  async trouble(random: Random, goesOn: () => boolean): Promise<void> {
+  /** `ends`: how nodes may end. A loss of power can take acknowledged writes from a log that is synced now and then. */
+  async trouble(random: Random, goesOn: () => boolean, ends: readonly ("kill" | "powerLoss")[] = ["kill"]): Promise<void> {
     const { cluster } = this
     const { simulation } = cluster
     for (let left = FAULTS; left > 0 && goesOn(); left--) {
@@ -100,7 +100,7 @@ export class MembershipChanges {
       const machine = pick(random, [...this.#machines])
       this.faults++
       if (random.below(2) === 0) cluster.partition([machine], [...this.#machines].filter((other) => other !== machine))
-      else if (simulation.isRunning(machine)) cluster.kill(machine)
+      else if (simulation.isRunning(machine)) cluster[ends[left % ends.length] ?? "kill"](machine)
       await simulation.clock.sleep(random.float() * 2500)
       cluster.heal()
       if (this.#machines.has(machine) && !simulation.isRunning(machine)) this.#start(machine)

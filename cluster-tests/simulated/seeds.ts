@@ -2,7 +2,7 @@
 // from SIMULATION_FIRST_SEED (1) on; with SIMULATION_SECONDS=N only as many of them as begin within that much CPU time.
 // What the cluster is like is drawn from the seed as well (environment.ts).
 import { test } from "vitest"
-import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
+import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment, type Knobs } from "../../simulation/environment.ts"
 
 /** `fixed`: knobs that the test cannot do without. */
@@ -17,15 +17,12 @@ export function forSeeds(name: string, file: string, usual: number, run: (seed: 
       if (leftSeconds <= 0) skip()
       const before = process.cpuUsage()
       const environment = new Environment(seed, fixed)
-      // A clock or a random number that is not the simulation's would make a run that no seed brings back.
-      const restore = installAmbientStubs()
       try {
-        await run(seed, environment)
+        await withAmbientStubs(() => run(seed, environment))
       } catch (error) {
         if (error instanceof Error) error.message += `\nreplay: SIMULATION_SEED=${seed} npx vitest run ${file}\nto change a knob: SIMULATION_KNOBS="${environment.toString()}"`
         throw error
       } finally {
-        restore()
         leftSeconds -= process.cpuUsage(before).user / 1e6
       }
     })

@@ -1,7 +1,7 @@
 // How a cluster comes about: beginning, joining, agreeing. Every simulated cluster does it as a real one does.
 import { expect, onTestFinished, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
-import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
+import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 
@@ -27,18 +27,13 @@ test("nodes that start together do not wait for messages that were sent before t
 })
 
 test("all of it comes back from its seed", async () => {
-  const run = async (seed: number): Promise<string> => {
-    const restore = installAmbientStubs()
-    try {
-      const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
-      cluster.powerLoss(2)
-      await cluster.restart(2)
-      await cluster.sleep(1000)
-      return cluster.simulation.trace.hash()
-    } finally {
-      restore()
-    }
-  }
+  const run = (seed: number): Promise<string> => withAmbientStubs(async () => {
+    const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
+    cluster.powerLoss(2)
+    await cluster.restart(2)
+    await cluster.sleep(1000)
+    return cluster.simulation.trace.hash()
+  })
   expect(await run(7)).toBe(await run(7))
   expect(await run(7)).not.toBe(await run(8))
 })

@@ -2,7 +2,7 @@
 // its view say the same as it does.
 import { expect, test } from "vitest"
 import type { RowSink } from "../../data/local-store.ts"
-import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
+import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
@@ -62,21 +62,16 @@ async function crashedAt(operation: number, kind: "kill" | "powerLoss"): Promise
   return isDone ? null : found
 }
 
-test.each(["kill", "powerLoss"] as const)("by %s", async (kind) => {
-  const restore = installAmbientStubs()
-  try {
-    const outcomes = new Map<number, number[]>()
-    for (let operation = 1; ; operation++) {
-      const found = await crashedAt(operation, kind)
-      if (found === null) break
-      outcomes.set(operation, found)
-    }
-    expect(outcomes.size).toBeGreaterThan(10)
-    expect([...outcomes].filter(([, found]) => new Set(found).size > 1)).toEqual([])
-  } finally {
-    restore()
+test.each(["kill", "powerLoss"] as const)("by %s", (kind) => withAmbientStubs(async () => {
+  const outcomes = new Map<number, number[]>()
+  for (let operation = 1; ; operation++) {
+    const found = await crashedAt(operation, kind)
+    if (found === null) break
+    outcomes.set(operation, found)
   }
-})
+  expect(outcomes.size).toBeGreaterThan(10)
+  expect([...outcomes].filter(([, found]) => new Set(found).size > 1)).toEqual([])
+}))
 
 /** False: the TRUNCATE was done before so many operations. */
 async function refusedAt(number: number): Promise<boolean> {
@@ -99,13 +94,8 @@ async function refusedAt(number: number): Promise<boolean> {
   return !isOver
 }
 
-test("what is written after a TRUNCATE that the disk refused stays", async () => {
-  const restore = installAmbientStubs()
-  try {
-    let number = 1
-    while (await refusedAt(number)) number++
-    expect(number).toBeGreaterThan(10)
-  } finally {
-    restore()
-  }
-})
+test("what is written after a TRUNCATE that the disk refused stays", () => withAmbientStubs(async () => {
+  let number = 1
+  while (await refusedAt(number)) number++
+  expect(number).toBeGreaterThan(10)
+}))

@@ -1,5 +1,6 @@
-// Views under everything at once: members join, leave and lose their disks (membership-changes.ts), nodes are killed and cut off, timestamps lie
+// Views under everything at once: members join, leave and lose their disks (membership-changes.ts), nodes are killed, lose power, are cut off, timestamps lie
 // in the past and the future, cells expire, a view is built while columns come and go. Every third seed purges whatever has been dead for two seconds.
+// Every fourth keeps its members: the scrub that follows a move would hide an entry that was derived wrongly.
 //
 // 1. Within HEALING_MS of the last fault nothing is owed and no range is dirty.
 // 2. Then each view equals its query at ONE through every node, now and when all has expired. Where writes came below what was purged,
@@ -28,7 +29,7 @@ type View = Pick<Modelled, "name" | "create" | "rows">
 
 const totals = { seeds: 0, changes: 0, faults: 0, rows: 0 }
 afterAll(() => {
-  if (totals.seeds >= 100) console.log(`reported: ${totals.seeds} seeds, ${totals.changes} changes of members, ${totals.faults} kills and cuts, ${totals.rows} view rows verified`)
+  if (totals.seeds >= 100) console.log(`reported: ${totals.seeds} seeds, ${totals.changes} changes of members, ${totals.faults} kills, losses of power and cuts, ${totals.rows} view rows verified`)
 })
 
 function sums(name: string, table: Modelled): View {
@@ -109,9 +110,9 @@ forSeeds("views under everything at once", "cluster-tests/simulated/view-ordeal.
     let isOver = false
     const work = Promise.all([
       write(cluster, random, table, 0, [late.create, "ALTER TABLE k.t ADD more int", "ALTER TABLE k.t DROP more"]),
-      clock.sleep(random.float() * 4000).then(() => changes.change(random.child("change"))),
+      seed % 4 === 1 ? null : clock.sleep(random.float() * 4000).then(() => changes.change(random.child("change"))),
     ])
-    await cluster.wait(Promise.all([work.then(() => (isOver = true)), changes.trouble(random.child("nemesis"), () => !isOver)]))
+    await cluster.wait(Promise.all([work.then(() => (isOver = true)), changes.trouble(random.child("nemesis"), () => !isOver, ["kill", "powerLoss"])]))
     environment.calm(cluster)
     // Requests that nobody waited for end in this time.
     await cluster.sleep(12_000)

@@ -1,5 +1,6 @@
-// In the simulator's process nobody may read a real clock, set a real timer or draw a real random number: that would be a run no
-// seed can bring back. The stubs make each such call throw, wherever it is made, libraries included.
+// In a simulation nobody may read a real clock, set a real timer or draw a real random number: that would be a run no
+// seed can bring back. The stubs make each such call throw, wherever it is made, libraries included. Work of the same thread that
+// the simulation did not start is left alone: a driver's heartbeat can come half a minute after its client was shut down.
 //
 // What was captured before keeps working: the scheduler's setImmediate, a test runner's own timers. `new Date(value)` is allowed,
 // being a mere conversion. Node.js's modules are reached through `process.getBuiltinModule`, because this folder imports none.
@@ -9,23 +10,30 @@ export class AmbientError extends Error {
   override readonly name = "AmbientError"
 }
 
+/** Throws if the caller is part of the simulation. */
+type Refuse = (what: string, replacement: string) => void
+
 interface Stub {
   readonly target: object
   readonly key: string
   readonly replacement: string
 }
 
-/** Puts the stubs in place and returns what takes them away again. */
-export function installAmbientStubs(): () => void {
+/** Runs `simulation` with the stubs in place. REQUIRES: one at a time. */
+export async function withAmbientStubs<T>(simulation: () => Promise<T>): Promise<T> {
   const nodeProcess = globalThis.process
-  const nodeCrypto = nodeProcess.getBuiltinModule("node:crypto")
   const { syncBuiltinESMExports } = nodeProcess.getBuiltinModule("node:module")
-  const undo: (() => void)[] = []
-  for (const stub of stubs(nodeProcess, nodeCrypto)) undo.push(install(stub))
-  undo.push(replace(globalThis, "Date", stubbedDate(globalThis.Date)))
+  const { AsyncLocalStorage } = nodeProcess.getBuiltinModule("node:async_hooks")
+  const isSimulated = new AsyncLocalStorage<true>()
+  const refuse: Refuse = (what, replacement) => {
+    if (isSimulated.getStore()) throw new AmbientError(`${what} in a simulation: use ${replacement}`)
+  }
+  const undo = stubs(nodeProcess, nodeProcess.getBuiltinModule("node:crypto")).map((stub) => install(stub, refuse))
   // So that `import { randomBytes } from "node:crypto"` sees the stubs too.
   syncBuiltinESMExports()
-  return () => {
+  try {
+    return await isSimulated.run(true, simulation)
+  } finally {
     for (const restore of undo.toReversed()) restore()
     syncBuiltinESMExports()
   }
@@ -47,14 +55,24 @@ function stubs(nodeProcess: NodeJS.Process, nodeCrypto: object): Stub[] {
     { target: globalThis.performance, key: "now", replacement: "Clock.monotonicMs" },
     { target: globalThis.crypto, key: "getRandomValues", replacement: "Random.bytes" },
     { target: globalThis.crypto, key: "randomUUID", replacement: "Random.uuid" },
+    { target: globalThis.Date, key: "now", replacement: "Clock.nowMicros" },
+    { target: globalThis, key: "Date", replacement: "Clock.nowMicros" },
+    { target: nodeProcess.hrtime, key: "bigint", replacement: "Clock.monotonicMs" },
     { target: nodeProcess, key: "hrtime", replacement: "Clock.monotonicMs" },
   ]
 }
 
-function install({ target, key, replacement }: Stub): () => void {
-  return replace(target, key, () => {
-    throw new AmbientError(`${key} in a simulation: use ${replacement}`)
-  })
+function install({ target, key, replacement }: Stub, refuse: Refuse): () => void {
+  return replace(target, key, new Proxy(Reflect.get(target, key) as () => unknown, {
+    apply(real, self, args) {
+      refuse(key, replacement)
+      return Reflect.apply(real, self, args) as unknown
+    },
+    construct(real, args, newTarget) {
+      if (args.length === 0) refuse(`new ${key}()`, replacement)
+      return Reflect.construct(real, args, newTarget) as object
+    },
+  }))
 }
 
 function replace(target: object, key: string, value: unknown): () => void {
@@ -64,15 +82,4 @@ function replace(target: object, key: string, value: unknown): () => void {
     if (own === undefined) Reflect.deleteProperty(target, key)
     else Object.defineProperty(target, key, own)
   }
-}
-
-function stubbedDate(real: DateConstructor): DateConstructor {
-  const refuse = (): never => {
-    throw new AmbientError("the date of today in a simulation: use Clock.nowMicros")
-  }
-  return new Proxy(real, {
-    apply: refuse,
-    construct: (target, args, newTarget) => (args.length === 0 ? refuse() : (Reflect.construct(target, args, newTarget) as object)),
-    get: (target, key) => (key === "now" ? refuse : Reflect.get(target, key)),
-  })
 }

@@ -1,5 +1,5 @@
 // A scenario on the simulator. The same scenario and seed give the same run, event for event.
-import { installAmbientStubs } from "../../runtime/simulated/ambient.ts"
+import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment } from "../environment.ts"
 import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
 import type { Testbed } from "../testbeds/testbed.ts"
@@ -15,7 +15,7 @@ export interface SimulationResult extends RunResult {
 /** Time has no bound of its own, since a scenario may skip years. */
 const LIMITS = { maxMs: Infinity, maxEvents: 100_000_000 }
 
-/** Rejects only when a workload cannot be loaded. REQUIRES: nothing else of this thread needs a clock or a timer meanwhile. */
+/** Rejects only when a workload cannot be loaded. REQUIRES: one at a time. */
 export async function simulate(scenario: Scenario, seed: number): Promise<SimulationResult> {
   const makers = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
@@ -26,16 +26,15 @@ export async function simulate(scenario: Scenario, seed: number): Promise<Simula
   bed.setRough = (isRough) => (isRough ? environment.begin(cluster) : environment.calm(cluster))
   const run: ScenarioRun = new ScenarioRun(bed, environment, makers)
   const { scheduler, trace } = cluster.simulation
-  const restore = installAmbientStubs()
   let isOver = false
   try {
-    void run.run(scenario.steps).then(() => (isOver = true))
-    await scheduler.run(() => isOver || run.result.failure !== null, LIMITS)
+    await withAmbientStubs(() => {
+      void run.run(scenario.steps).then(() => (isOver = true))
+      return scheduler.run(() => isOver || run.result.failure !== null, LIMITS)
+    })
   } catch (error) {
     // It comes from inside a node, so the place matters.
     run.fail(error instanceof Error ? error.stack : error)
-  } finally {
-    restore()
   }
   return { ...run.result, events: scheduler.eventCount, trace: trace.hash() }
 }
