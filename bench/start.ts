@@ -1,14 +1,16 @@
 // Time from the start of an empty three-node cluster to its first CQL answer, and the memory of all processes together.
-// The first run fills the compile cache; the second is the figure.
+// The first run fills the compile cache; the second is the figure. The last one stays for a while, to show what idle nodes take.
 import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { fileURLToPath } from "node:url"
 import { CqlConnection } from "./cql-connection.ts"
-import { descendants, proportionalKiB } from "./process-cpu.ts"
+import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
 
 const FIRST_ADDRESS = "127.0.84.1"
+const IDLE_MS = 30_000
 const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
 
 export interface StartFigures {
@@ -21,14 +23,24 @@ export interface StartFigures {
 export async function benchStart(runs: number): Promise<StartFigures[]> {
   const figures: StartFigures[] = []
   for (let run = 0; run <= runs; run++) {
-    const result = await startOnce()
+    const result = await startOnce(run === runs)
     console.log(`${run === 0 ? "first" : `run ${run}`}: first answer after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`)
     if (run > 0) figures.push(result)
   }
   return figures
 }
 
-async function startOnce(): Promise<StartFigures> {
+async function reportIdle(nodes: readonly number[]): Promise<void> {
+  await sleep(IDLE_MS)
+  const before = nodes.map((pid) => ({ pid, ...cpuTime(pid) }))
+  await sleep(IDLE_MS)
+  for (const { pid, allUs } of before) {
+    const share = (cpuTime(pid).allUs - allUs) / (1000 * IDLE_MS)
+    console.log(`idle node: ${(100 * share).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`)
+  }
+}
+
+async function startOnce(idles: boolean): Promise<StartFigures> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const startedMs = performance.now()
   const child = spawn(process.execPath, [LAUNCHER, "start", "--empty", "--json", "--nodes", "3", "--data", directory, "--first-address", FIRST_ADDRESS], { stdio: ["ignore", "pipe", "inherit"] })
@@ -43,7 +55,9 @@ async function startOnce(): Promise<StartFigures> {
     connection.close()
     const firstAnswerSeconds = (performance.now() - startedMs) / 1000
     const processes = descendants(child.pid as number)
-    return { firstAnswerSeconds, memoryMiB: processes.reduce((sum, pid) => sum + proportionalKiB(pid), 0) / 1024, processes: processes.length }
+    const memoryMiB = processes.reduce((sum, pid) => sum + proportionalKiB(pid), 0) / 1024
+    if (idles) await reportIdle(processes.slice(1))
+    return { firstAnswerSeconds, memoryMiB, processes: processes.length }
   } finally {
     const ended = new Promise((resolve) => child.once("exit", resolve))
     child.kill("SIGTERM")

@@ -1,9 +1,11 @@
-// For each stored row of a base table, the obligation that a write of it would make to one view.
+// For each stored row of a base table, the obligation that a write of it would make to one view; for usual rows, the entry as well.
 import { ByteReader, ByteWriter, copyOf } from "../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../data/flat-entry.ts"
 import { FlatRow } from "../../data/flat-row.ts"
 import { readFlatRow } from "../../data/flat-row-format.ts"
 import type { RowSink } from "../../data/local-store.ts"
+import { MutationWriter } from "../../data/mutation.ts"
+import type { Deletion } from "../../data/row.ts"
 import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -13,13 +15,20 @@ import { Buffer } from "../../runtime/pure.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 
+export interface Debtor {
+  /** Whether the next obligation may come with its entry. */
+  takesEntry(): boolean
+  /** As obligation.ts and mutation.ts lay them out; valid during the call. */
+  owe(obligation: ByteWriter, entry: ByteWriter | null): void
+}
+
 export class BuildSink implements RowSink {
   /** Seen so far, and the token of the last partition. */
   rows = 0
   token: Token | null = null
   readonly #base: TableSchema
   readonly #view: TableSchema
-  readonly #owe: (obligation: Buffer) => void
+  readonly #debtor: Debtor
   /** Null: its rows go by objects. Those of compact tables may lack clustering values. */
   readonly #flat: FlatView | null
   readonly #row = new FlatRow()
@@ -28,22 +37,27 @@ export class BuildSink implements RowSink {
   readonly #entries = new FlatEntryWriter()
   readonly #obligations = new FlatObligations(0)
   readonly #out = new ByteWriter()
+  readonly #writer = new MutationWriter(256)
   #key: Buffer = Buffer.alloc(0)
+  /** Whether a row of this partition says all that its entry must: no deletion lies over it, no column was dropped. */
+  #isPlain = false
 
-  /** `owe` may keep the bytes (obligation.ts). */
-  constructor(base: TableSchema, view: TableSchema, owe: (obligation: Buffer) => void) {
+  constructor(base: TableSchema, view: TableSchema, debtor: Debtor) {
     this.#base = base
     this.#view = view
-    this.#owe = owe
+    this.#debtor = debtor
     this.#flat = base.descriptor.compact === true ? null : flatViewOf(base, view)
   }
 
-  partition(token: Token, key: Uint8Array): void {
+  partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
+    this.#isPlain = deletion === null && this.#base.dropped === null
     this.token = token
     this.#key = copyOf(key, 0, key.length)
   }
   /** What a deletion covers is not among the merged cells, and only those make keys. */
-  rangeTombstone(): void {}
+  rangeTombstone(): void {
+    this.#isPlain = false
+  }
   partitionEnd(): void {}
 
   row(bytes: Buffer, from: number): boolean {
@@ -64,8 +78,12 @@ export class BuildSink implements RowSink {
     const cell = this.#keys.cells[0] as number
     this.#entries.place(view, this.#parts, row, cell)
     this.#obligations.begin(this.#base.id, key, 0, key.length, row, this.#parts)
-    this.#obligations.write(this.#out, false, view, 0, this.#entries.tokenHigh, this.#entries.tokenLow, row, cell)
-    this.#handOver()
+    const { tokenHigh, tokenLow } = this.#entries
+    this.#obligations.write(this.#out, false, view, 0, tokenHigh, tokenLow, row, cell)
+    if (!this.#isPlain || !this.#debtor.takesEntry()) return this.#handOver(null)
+    this.#writer.reset()
+    this.#entries.write(this.#writer, view, this.#parts, row, cell, row, tokenHigh, tokenLow)
+    this.#handOver(this.#writer.out)
   }
 
   #oweByObjects(bytes: Buffer, from: number): void {
@@ -75,12 +93,12 @@ export class BuildSink implements RowSink {
     for (const viewKey of keysToNotify(this.#base, this.#view, null, state, state)) {
       const token = tokenOf(viewPartitionKey(this.#view, viewKey))
       encodeObligation({ ...place, viewKey, token, selfWritten: false, incarnation: 0, counter: 0 }, this.#out)
-      this.#handOver()
+      this.#handOver(null)
     }
   }
 
-  #handOver(): void {
-    this.#owe(copyOf(this.#out.buffer, 0, this.#out.length))
+  #handOver(entry: ByteWriter | null): void {
+    this.#debtor.owe(this.#out, entry)
     this.#out.reset()
   }
 }

@@ -22,11 +22,12 @@ import { jobId } from "../cluster/view-jobs.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import { allReplicasTell } from "./base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
-import { BuildSink } from "./build-sink.ts"
 import { CHECKPOINT_MS, type CheckpointFile, Checkpoints } from "./checkpoints.ts"
 import { JobPace, type JobProgress } from "./job-pace.ts"
+import { OpenWork } from "./open-work.ts"
 import type { Outbox } from "./outbox.ts"
 import { walkRows } from "./row-walk.ts"
+import type { Shipments } from "./shipments.ts"
 import { allViews, baseTableOf, isUnchanged } from "./view-state.ts"
 
 /** The walk waits while more obligations than this are open: few enough that an owner takes them from one read of the row. */
@@ -38,6 +39,7 @@ export interface ViewBuilderOptions {
   readonly store: () => LocalStore
   readonly metadata: ClusterMetadata
   readonly outbox: Outbox
+  readonly shipments: Shipments
   readonly agreement: BuildAgreement
   readonly clock: Clock
   readonly file: CheckpointFile
@@ -80,6 +82,7 @@ export class ViewBuilder {
   stop(): void {
     this.#stopped = true
     this.#watch.stop()
+    this.#options.shipments.stop()
   }
 
   /** By job id. */
@@ -154,7 +157,7 @@ export class ViewBuilder {
         pace.reached(fractionWalked(ranges, index, left.start))
         if (!(await pace.rest(0, goesOn))) return false
         const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, mayWait))
-        if (!isBuilt && goesOn()) rows += await this.#buildRange(base, view, left, step)
+        if (!isBuilt && goesOn()) rows += await this.#buildRange(base, new OpenWork(base, view, this.#options), left, step)
       }
       if (!goesOn()) return false
       if (first === self) agreement.built(viewId, range)
@@ -174,13 +177,12 @@ export class ViewBuilder {
       await pace.take(rows)
       return (isWhole &&= goesOn())
     }
-    for (const part of parts) if (isWhole) await this.#buildRange(base, view, part, step)
+    for (const part of parts) if (isWhole) await this.#buildRange(base, new OpenWork(base, view, { ...this.#options, shipments: null }), part, step)
     return isWhole
   }
 
   /** Resolves with the number of rows once all obligations of the range are discharged. `step`: after some more rows; false stops. */
-  async #buildRange(base: TableSchema, view: TableSchema, range: TokenRange, step: (work: OpenWork, rows: number) => Promise<boolean>): Promise<number> {
-    const work = new OpenWork(base, view, this.#options.outbox)
+  async #buildRange(base: TableSchema, work: OpenWork, range: TokenRange, step: (work: OpenWork, rows: number) => Promise<boolean>): Promise<number> {
     let paid = 0
     const pause = async (): Promise<boolean> => {
       await work.below(MAX_OPEN)
@@ -204,39 +206,6 @@ export class ViewBuilder {
     }
     const isOwn = ({ first }: OwnedRange): boolean => first === this.#options.self
     return [...owned.filter(isOwn), ...owned.filter((each) => !isOwn(each))]
-  }
-}
-
-/** The obligations of one walk that are not discharged yet. */
-class OpenWork {
-  readonly sink: BuildSink
-  #open = 0
-  #limit = 0
-  #wake: (() => void) | null = null
-
-  constructor(base: TableSchema, view: TableSchema, outbox: Outbox) {
-    const discharged = (): void => this.#discharged()
-    this.sink = new BuildSink(base, view, (obligation) => {
-      this.#open++
-      outbox.addBuilt(obligation, discharged)
-    })
-  }
-
-  /** Resolves once at most `limit` obligations are open. */
-  below(limit: number): Promise<void> | void {
-    if (this.#open <= limit) return
-    this.#limit = limit
-    return new Promise((resolve) => {
-      this.#wake = resolve
-    })
-  }
-
-  #discharged(): void {
-    this.#open--
-    if (this.#open > this.#limit || this.#wake === null) return
-    const wake = this.#wake
-    this.#wake = null
-    wake()
   }
 }
 

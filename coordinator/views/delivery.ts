@@ -43,7 +43,7 @@ import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 import type { TracePart } from "../requests/trace.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import type { Delivery } from "./outbox-sender.ts"
-import { type OutboxBatch, RESEND_AFTER_MS } from "./outbox-batch.ts"
+import { type BatchHeader, RESEND_AFTER_MS } from "./outbox-batch.ts"
 
 const VERSION = 2
 const METADATA_WAIT_MS = 5000
@@ -78,12 +78,12 @@ export class ViewMessenger implements Delivery {
   }
 
   /** What the network does not take is not answered, and sent again. */
-  transmit(batch: OutboxBatch, bytes: Buffer): void {
+  transmit(batch: BatchHeader, bytes: Buffer): void {
     if (batch.trace === null) this.#transmit(batch, bytes)
     else this.#options.router.tracing.run(batch.trace, () => this.#transmit(batch, bytes))
   }
 
-  #transmit(batch: OutboxBatch, bytes: Buffer): void {
+  #transmit(batch: BatchHeader, bytes: Buffer): void {
     const { router, incarnation, answered } = this.#options
     if (batch.target === router.self) {
       // The sync took its time: this node may know more than when the entries were built.

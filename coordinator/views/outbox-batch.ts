@@ -8,10 +8,13 @@ import type { Obligation } from "./outbox-obligation.ts"
 export const RESEND_AFTER_MS = 2000
 /** A batch with more leaves before all that is ready is built: it is what one turn of the receiver's event loop takes. */
 const MAX_ENTRIES = 1000
-const MAX_BYTES = 256 * 1024
+export const MAX_BATCH_BYTES = 256 * 1024
 /** Bytes are needed from building until sending only. */
 const MAX_IDLE_WRITERS = 16
 const MAX_IDLE_BYTES = 1 << 20
+
+/** What a message says before its entries. */
+export type BatchHeader = Pick<OutboxBatch, "target" | "number" | "entries" | "builtAtMicros" | "epoch" | "trace">
 
 export class OutboxBatch {
   readonly target: number
@@ -43,7 +46,7 @@ export class OutboxBatch {
     return this.obligations.length
   }
   get isFull(): boolean {
-    return this.entries >= MAX_ENTRIES || (this.bytes as ByteWriter).length > MAX_BYTES
+    return this.entries >= MAX_ENTRIES || (this.bytes as ByteWriter).length > MAX_BATCH_BYTES
   }
 
   add(obligation: Obligation, entry: Buffer): void {

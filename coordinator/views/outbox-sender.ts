@@ -7,14 +7,14 @@ import { type Buffer, assert, isPromise } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { EntryBuilder } from "./entry-builder.ts"
 import { baseOf, viewOf } from "./obligation.ts"
-import { BatchWriters, OutboxBatch } from "./outbox-batch.ts"
+import { type BatchHeader, BatchWriters, OutboxBatch } from "./outbox-batch.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 import type { TargetQueue } from "./target-queue.ts"
 
 /** How batches reach their owners: see delivery.ts. What cannot be sent now is not answered, and sent again. */
 export interface Delivery {
   /** Sends the batch, or applies it when the target is this node. Its bytes are the caller's again afterwards. */
-  transmit(batch: OutboxBatch, bytes: Buffer): void
+  transmit(batch: BatchHeader, bytes: Buffer): void
 }
 
 export interface SenderOptions {

@@ -234,6 +234,11 @@ export class Outbox {
     if (queue.isWaiting) this.#pumpSoon()
   }
 
+  /** For a batch that is sent past the outbox: its answer means nothing here. */
+  nextNumber(target: number): number {
+    return this.#queue(target).nextNumber()
+  }
+
   /** A target is up (again). */
   nodeUp(_target: number): void {
     this.#pumpSoon()

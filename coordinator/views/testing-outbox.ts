@@ -9,7 +9,7 @@ import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { NO_PACE } from "../requests/backlog-pace.ts"
 import { encodeObligation } from "./obligation.ts"
 import { Outbox } from "./outbox.ts"
-import type { OutboxBatch } from "./outbox-batch.ts"
+import type { BatchHeader } from "./outbox-batch.ts"
 import type { Delivery } from "./outbox-sender.ts"
 import { FakeStore, TestMetadata, VIEW_ID, baseRow } from "./testing.ts"
 
@@ -45,7 +45,7 @@ export class Setting implements Delivery {
     })
     this.outbox.start()
   }
-  transmit(batch: OutboxBatch, bytes: Buffer): void {
+  transmit(batch: BatchHeader, bytes: Buffer): void {
     this.batches.push(batch.entries)
     for (let at = 0, index = 0; at < bytes.length; at += bytes.readUInt32BE(at), index++) this.#note(batch, index, bytes.subarray(at))
   }
@@ -92,7 +92,7 @@ export class Setting implements Delivery {
     return texts
   }
 
-  #note({ target, number }: OutboxBatch, index: number, mutation: Buffer): void {
+  #note({ target, number }: BatchHeader, index: number, mutation: Buffer): void {
     visitMutation(new ByteReader(mutation), {
       update: () => undefined,
       item: (bytes, from, to) => {

@@ -24,6 +24,7 @@ import { MAX_OPEN, Outbox } from "./outbox.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./backlog.ts"
 import type { CheckpointFile } from "./checkpoints.ts"
 import type { JobProgress } from "./job-pace.ts"
+import { Shipments } from "./shipments.ts"
 import { SynchronousViews } from "./synchronous-views.ts"
 
 export interface ViewManagerOptions {
@@ -76,14 +77,16 @@ export class ViewManager {
       incarnation: options.incarnation, router, store, metadata, clock, voided, waiting: options.waiting, log, reportBug: options.reportBug,
       answered: (target, batch, refused) => {
         this.#outbox.answered(target, batch, refused)
+        shipments.answered(target, batch, refused)
         this.synchronous.look()
       },
     })
     this.dirty = new DirtyRanges(options.dirtyFile)
     const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
     this.#outbox = new Outbox({ self, backlog, store, current, liveness, clock, delivery: messenger, maxOpen: this.#maxOpen })
+    const shipments = new Shipments({ self, store, current, liveness, clock, delivery: messenger, nextNumber: (target) => this.#outbox.nextNumber(target) })
     const agreement = new BuildAgreement({ router, store, metadata, liveness, clock })
-    this.#builder = new ViewBuilder({ self, store, metadata, outbox: this.#outbox, agreement, clock, log, file: options.buildFile })
+    this.#builder = new ViewBuilder({ self, store, metadata, outbox: this.#outbox, shipments, agreement, clock, log, file: options.buildFile })
     this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, () => (store().untoldDeletions?.() ?? 0) > 0)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log })

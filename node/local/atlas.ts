@@ -56,31 +56,32 @@ export async function isLoaded(client: Client): Promise<boolean> {
 
 const INSERT = `INSERT INTO ${KEYSPACE}.cities (id, name, country, admin, feature, population, latitude, longitude) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`
 
-/** Writes the cities, `concurrency` requests at a time; a write that times out or finds a replica missing is tried again. */
+/** As many partitions as an unlogged batch may have without a warning. The driver's time goes by requests more than by rows. */
+const BATCH_ROWS = 10
+
+/** Writes the cities, `concurrency` batches at a time; a write that times out or finds a replica missing is tried again. */
 export async function loadCities(client: Client, cities: readonly City[], consistency: number, concurrency: number, progress: (done: number) => void): Promise<void> {
   let next = 0
   let done = 0
   async function worker(): Promise<void> {
     while (next < cities.length) {
-      const city = cities[next++] as City
-      const [longitude, latitude] = city.loc.coordinates
-      const values = [city.cityId, city.name, city.country, city.adminCode, city.featureCode, city.population, latitude, longitude]
-      await insertWithRetry(client, values, consistency)
-      done++
-      if (done % 1000 === 0) progress(done)
+      const batch = cities.slice(next, (next += BATCH_ROWS))
+      await insertWithRetry(client, batch, consistency)
+      progress((done += batch.length))
     }
   }
   await Promise.all(Array.from({ length: concurrency }, worker))
-  progress(done)
   await client.execute(`INSERT INTO ${KEYSPACE}.loads (name, cities, finished) VALUES ('cities', ?, toTimestamp(now()))`, [cities.length], { prepare: true, consistency })
 }
 
 const ATTEMPTS = 20
 
-async function insertWithRetry(client: Client, values: unknown[], consistency: number): Promise<void> {
+async function insertWithRetry(client: Client, cities: readonly City[], consistency: number): Promise<void> {
+  const statements = cities.map(({ cityId, name, country, adminCode, featureCode, population, loc: { coordinates: [longitude, latitude] } }) =>
+    ({ query: INSERT, params: [cityId, name, country, adminCode, featureCode, population, latitude, longitude] }))
   for (let attempt = 1; ; attempt++) {
     try {
-      await client.execute(INSERT, values, { prepare: true, consistency, isIdempotent: true })
+      await client.batch(statements, { logged: false, prepare: true, consistency, isIdempotent: true })
       return
     } catch (error) {
       if (attempt === ATTEMPTS) throw error

@@ -48,7 +48,7 @@ async function load(client: Client, nodes: number, say: (line: string) => void):
   await loadCities(client, cities, types.consistencies.quorum, CONCURRENCY, (done) => bar?.update(done))
   bar?.stop()
   const seconds = (performance.now() - startedMs) / 1000
-  say(`Loaded ${cities.length} cities at QUORUM in ${seconds.toFixed(1)} s: ${Math.round(cities.length / seconds)} writes/s`)
+  say(`Loaded ${cities.length} cities at QUORUM in ${seconds.toFixed(1)} s: ${Math.round(cities.length / seconds)} rows/s`)
 }
 
 function isRunning({ state }: LocalNode): boolean {

@@ -232,7 +232,7 @@ export class RowVector {
     const capacity = oldInts[oldAt + VECTOR.capacity] as number
     if (count < capacity) {
       const from = oldAt + VECTOR.rows + place
-      oldInts.copyWithin(from + 1, from, oldAt + VECTOR.rows + count)
+      moveUp(oldInts, from, oldAt + VECTOR.rows + count)
       oldInts[from] = address
       return
     }
@@ -347,10 +347,15 @@ export class RowVector {
   }
 }
 
+/** By one. On shared memory `copyWithin` took three times as long. */
+function moveUp(ints: Int32Array, from: number, to: number): void {
+  for (let at = to; at > from; at--) ints[at] = ints[at - 1] as number
+}
+
 function insertAt(ints: Int32Array, chunkAt: number, index: number, address: number): void {
   const count = ints[chunkAt + CHUNK.count] as number
   const from = chunkAt + CHUNK.rows + index
-  ints.copyWithin(from + 1, from, chunkAt + CHUNK.rows + count)
+  moveUp(ints, from, chunkAt + CHUNK.rows + count)
   ints[from] = address
   ints[chunkAt + CHUNK.count] = count + 1
 }

@@ -1,0 +1,81 @@
+// What one walk over base rows owes a view and has not discharged yet: in shipments, and in the outbox.
+import { type ByteWriter, copyOf } from "../../data/bytes.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { BuildSink, type Debtor } from "./build-sink.ts"
+import type { Outbox } from "./outbox.ts"
+import type { Shipment, Shipments } from "./shipments.ts"
+
+export interface OpenWorkOptions {
+  readonly metadata: Pick<ClusterMetadata, "current">
+  readonly outbox: Outbox
+  /** Null: everything goes through the outbox, where it counts as backlog. */
+  readonly shipments: Shipments | null
+}
+
+export class OpenWork implements Debtor {
+  readonly sink: BuildSink
+  readonly #base: TableSchema
+  readonly #view: TableSchema
+  readonly #options: OpenWorkOptions
+  #gathering: Shipment | null = null
+  /** Owners that were too slow once would be sent everything twice. */
+  #hasShipmentFailed = false
+  #open = 0
+  #limit = 0
+  #wake: (() => void) | null = null
+
+  constructor(base: TableSchema, view: TableSchema, options: OpenWorkOptions) {
+    const { schema } = options.metadata.current()
+    this.#base = schema.tableById(base.id) ?? base
+    this.#view = schema.tableById(view.id) ?? view
+    this.#options = options
+    this.sink = new BuildSink(this.#base, this.#view, this)
+  }
+
+  takesEntry(): boolean {
+    const { metadata, shipments } = this.#options
+    const snapshot = metadata.current()
+    if (this.#gathering?.snapshot === snapshot && !this.#gathering.isFull) return true
+    this.#ship()
+    const isAltered = [this.#base, this.#view].some((table) => snapshot.schema.tableById(table.id) !== table)
+    if (shipments === null || isAltered || this.#hasShipmentFailed) return false
+    this.#gathering = shipments.begin(this.#view.keyspace)
+    return true
+  }
+
+  owe(obligation: ByteWriter, entry: ByteWriter | null): void {
+    this.#open++
+    if (entry !== null && this.#gathering !== null) this.#gathering.add(obligation, entry)
+    else this.#options.outbox.addBuilt(copyOf(obligation.buffer, 0, obligation.length), this.#discharged)
+  }
+
+  /** Resolves once at most `limit` obligations are open. */
+  below(limit: number): Promise<void> | void {
+    this.#ship()
+    if (this.#open <= limit) return
+    this.#limit = limit
+    return new Promise((resolve) => {
+      this.#wake = resolve
+    })
+  }
+
+  #ship(): void {
+    const shipment = this.#gathering
+    if (shipment === null) return
+    this.#gathering = null
+    void this.#options.shipments?.send(shipment).then((isTaken) => {
+      this.#hasShipmentFailed ||= !isTaken
+      if (isTaken) this.#discharged(shipment.entries)
+      else for (const obligation of shipment.obligations()) this.#options.outbox.addBuilt(obligation, this.#discharged)
+    })
+  }
+
+  readonly #discharged = (count = 1): void => {
+    this.#open -= count
+    if (this.#open > this.#limit || this.#wake === null) return
+    const wake = this.#wake
+    this.#wake = null
+    wake()
+  }
+}
