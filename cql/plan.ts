@@ -184,6 +184,8 @@ export interface SchemaPlan {
    * RequestErrors. Without `cluster` data centres are neither checked nor filled in, and no factor is warned about.
    */
   transform(schema: Schema, descriptor: SchemaDescriptor, nowMicros: number, newUuid: () => string, cluster?: ClusterShape): SchemaOutcome
+  /** The plan of the same statement with these options of tables and views left out. */
+  withoutProperties(names: readonly string[]): SchemaPlan
 }
 
 export interface UsePlan {

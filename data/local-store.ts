@@ -140,6 +140,8 @@ export interface StoreEvents {
   refreshedAt?(view: TableSchema): number | null
   /** What died from this second on is kept whatever gc_grace_seconds says: a replica may have missed it. Not to answer means Infinity. */
   purgeableBefore?(table: TableId): number
+  /** The SSTable at `path` was written with a partition that is above the store's `partitionLimits`. */
+  largePartition?(table: TableSchema, path: string, partition: LargePartition): void
   /** A compaction has ended well. */
   compacted?(record: CompactionRecord): void
   /** Writes to the table are slowed from now on: its compaction is so many SSTables behind. */
@@ -148,6 +150,15 @@ export interface StoreEvents {
   logFailed?(error: Error): void
   /** A data file is damaged, or the disk refused to read or write one. */
   diskFailed?(error: Error): void
+}
+
+/** Of a partition in one SSTable; its size is in bytes, before compression. */
+export type PartitionMeasures = Readonly<Record<"size" | "tombstones", number>>
+
+export interface LargePartition {
+  readonly key: Uint8Array
+  readonly measure: keyof PartitionMeasures
+  readonly value: number
 }
 
 /** Notices whatever reaches a row of a view, also what changes nothing there, and purges of it. */

@@ -19,6 +19,7 @@ import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { blockFor } from "../coordinator/cluster/consistency.ts"
 import { followSchema, storedTables, truncateFirst } from "../coordinator/cluster/schema-follower.ts"
 import { VoidedTables } from "../coordinator/cluster/voided-tables.ts"
+import { StorageGuardrails } from "../coordinator/guardrails/storage-guardrails.ts"
 import { Hints } from "../coordinator/hints/hints.ts"
 import { Mover } from "../coordinator/moves/mover.ts"
 import { NodeCoordinator } from "../coordinator/node-coordinator.ts"
@@ -37,6 +38,7 @@ import { ViewManager } from "../coordinator/views/view-manager.ts"
 import type { CompactionRecord, LocalStore } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
 import { kindOfError } from "../runtime/bugs.ts"
+import { DiskError } from "../runtime/disk.ts"
 import type { NodeNetwork } from "../runtime/network.ts"
 import { assert } from "../runtime/pure.ts"
 import { loadJavaParser } from "../runtime/real/java-parser.ts"
@@ -110,6 +112,7 @@ interface StorageParts {
   readonly hints: Hints
   readonly changes: ChangeLog
   readonly pace: Pace
+  readonly guardrails: StorageGuardrails
   readonly repairRecords: RepairRecords
   /** Null without repairs that come by themselves: nothing would end its hold. */
   readonly purgeGuard: PurgeGuard | null
@@ -191,11 +194,13 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
     cluster.absences.tick(seconds, [...nodes.keys()].filter((node) => !cluster.heartbeats.isAlive(node)))
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null
     cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
+    measureDisk(wired())
     executor.tick(seconds, isKnown)
     requests.protocol.endSilent(Math.ceil((config.security ?? OPEN).idleTimeoutMs / TICK_MS))
     storage.local.tick(seconds, isKnown)
   })
   parts = { ...base, ...cluster, ...storage, ...requests, ticker, isReady: false, isBinaryOpen: false, isStopped: false, isDrained: false }
+  measureDisk(parts)
   await cluster.metadata.catchUp()
   return parts
 }
@@ -244,14 +249,19 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
   })
   const repairRecords = new RepairRecords({ self, router, metadata, clock, ...repairsFile(disk, config.dataDirectory, log) })
   const purgeGuard = config.autoRepair === false ? null : new PurgeGuard({ metadata, liveness: heartbeats, clock, records: repairRecords })
+  const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)
   const store: NodeStore = await ports.openStore({
     disk, clock, jobs, directory: `${config.dataDirectory}/data`, hostId: identity.hostId, clusterName: config.clusterName,
-    options: { tables: storedTables(metadata.current()), nextTableId: metadata.state().schema.nextTableId, memtableSpaceBytes: config.memtableSpaceBytes, ...storeOptionsOf(config.storage) },
+    options: {
+      tables: storedTables(metadata.current()), nextTableId: metadata.state().schema.nextTableId, memtableSpaceBytes: config.memtableSpaceBytes,
+      partitionLimits: guardrails.partitionLimits, ...storeOptionsOf(config.storage),
+    },
     events: {
       obligation: (bytes, position) => views.obligation(bytes, position),
       owed: (table) => views.owed(table), repairedBefore: (table) => repairRecords.knownBefore(table),
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) => log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
+      largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
       purgeableBefore: (table) => purgeGuard?.purgeableBefore(table) ?? Infinity,
       compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
       failed: failures.backgroundFailed, logFailed: failures.logFailed, diskFailed: failures.diskFailed,
@@ -266,7 +276,7 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
     syncsBeforeAck: config.storage.commitlogSync !== "periodic",
   })
   const changes = new ChangeLog({ disk, clock, metadata, log, dataDirectory: config.dataDirectory, settings: config.storage })
-  return { failures, store, changes, local, views, hints, pace, repairRecords, purgeGuard }
+  return { failures, store, changes, local, views, hints, pace, guardrails, repairRecords, purgeGuard }
 }
 
 function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
@@ -314,7 +324,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const { security = OPEN } = config
   const logins = security.hasLogins ? new Logins({ metadata, clock, jobs: ports.passwordJobs, random: random.child("logins"), log: base.log, settings: security, ...(ports.audit === undefined ? {} : { audit: ports.audit.record }) }) : null
   const executor = new StatementExecutor({
-    viewJobs: viewParts.viewJobs, viewPressure: viewParts.viewPressure,
+    viewJobs: viewParts.viewJobs, viewPressure: viewParts.viewPressure, tightDisks: heartbeats.tightDisks,
     self, coordinator, metadata, clock, random, reportBug: bugs.report, compile: (text, schema, keyspace, hidesMasked) => compileStatement(text, schema, keyspace, functions, hidesMasked),
     ...(functions.scripts === undefined ? {} : { scripts: functions.scripts }),
     ...(config.guardrails === undefined ? {} : { guardrails: config.guardrails }),
@@ -351,6 +361,18 @@ export function loadBytes(metadata: MetadataService, store: LocalStore): number 
   let bytes = 0
   for (const table of storedTables(metadata.current())) bytes += store.stats(table.id).diskBytes
   return bytes
+}
+
+function measureDisk({ guardrails, self, metadata, store, heartbeats, ports, config, log }: NodeParts): void {
+  if (!guardrails.watchesDisk) return
+  const memtableBytes = storedTables(metadata.current()).reduce((sum, { id }) => sum + store.stats(id).memtableBytes, 0)
+  try {
+    const freeBytes = ports.disk.freeBytes(`${config.dataDirectory}/data`)
+    heartbeats.noteDisk(self, guardrails.judgeDisk({ sstableBytes: loadBytes(metadata, store), memtableBytes, freeBytes }))
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error
+    log.warn(`Disk usage cannot be measured, and counts as before: ${error.message}`)
+  }
 }
 
 function wireViewWork(base: Base, cluster: ClusterParts, { local, views, pace }: StorageParts, coordinator: NodeCoordinator): ViewWorkParts {

@@ -383,3 +383,12 @@ it("a slow disk answers late, and right", async () => {
   expect(performance.now() - startMs).toBeGreaterThanOrEqual(69)
   expect(into.toString()).toBe("x")
 })
+
+it("a real disk has free space, unless it is told to be full", () => {
+  const { at } = real()
+  const disk = new FaultyDisk(new RealDisk())
+  expect(disk.freeBytes(at)).toBeGreaterThan(0)
+  expect(() => disk.freeBytes(`${at}/missing`)).toThrow("ENOENT")
+  disk.set([{ kind: "write", code: "ENOSPC", delayMs: 0, path: "" }])
+  expect(disk.freeBytes(at)).toBe(0)
+})

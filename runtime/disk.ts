@@ -62,6 +62,8 @@ export interface Disk {
   /** ENOENT when missing. */
   readFile(path: string): ReadFile
   exists(path: string): boolean
+  /** What may still be written to the file system of this directory. */
+  freeBytes(directory: string): number
   /** Names in the directory, sorted; ENOENT when missing. */
   list(directory: string): string[]
   /** With parents; nothing happens when it exists. */

@@ -129,7 +129,7 @@ function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: Metada
     appendFile: (path, options) => (/\/(metadata|identity)\.tmp$/.test(path) ? late(disk.appendFile(path, options)) : disk.appendFile(path, options)),
     writeFile: disk.writeFile.bind(disk), readFile: disk.readFile.bind(disk), exists: disk.exists.bind(disk), list: disk.list.bind(disk),
     makeDirectory: disk.makeDirectory.bind(disk), rename: disk.rename.bind(disk), link: disk.link.bind(disk), remove: disk.remove.bind(disk),
-    removeTree: disk.removeTree.bind(disk), syncDirectory: disk.syncDirectory.bind(disk), lock: disk.lock.bind(disk),
+    removeTree: disk.removeTree.bind(disk), syncDirectory: disk.syncDirectory.bind(disk), lock: disk.lock.bind(disk), freeBytes: disk.freeBytes.bind(disk),
   }
 }
 

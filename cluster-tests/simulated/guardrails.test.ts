@@ -2,9 +2,10 @@
 import { expect, test } from "vitest"
 import { parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { findKey } from "../../node/page/node-watch.ts"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN } from "../../node/settings/security-settings.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
 import { type ClientOptions, boundValues } from "../../simulation/simulated-client.ts"
 import { type SecuredNode, securedNode } from "./secured-node.ts"
 
@@ -46,10 +47,10 @@ test("above a threshold there is a warning, above the next a refusal; superusers
 })
 
 /** `settings`: as on the command line. */
-async function guarded(settings: string): Promise<SecuredNode> {
+async function guarded(settings: string, options: Partial<ClusterOptions> = {}): Promise<SecuredNode> {
   const pairs = settings.trim().split(/\s+/).map((pair) => pair.split("=") as [string, string])
   const guardrails = Object.fromEntries(pairs.map(([name, text]) => [name, parseGuardrail(name, text)]))
-  const node = await securedNode({ hasPermissions: false }, { guardrails })
+  const node = await securedNode({ hasPermissions: false }, { guardrails }, options)
   await node.prepareWith("CREATE TABLE ks.t (k int, c int, v text, l list<int>, f frozen<set<text>>, PRIMARY KEY (k, c))")
   return node
 }
@@ -113,3 +114,100 @@ test("tombstones count for superusers too", async () => {
   await prepareWith("DELETE FROM ks.t WHERE k = 1 AND c > 5")
   expect(await read()).toMatch(/^refused: .*READ_TOO_MANY_TOMBSTONES/)
 })
+
+test("terms of indexes, time windows without a TTL, and options that are ignored", async () => {
+  const { ask, prepareWith } = await guarded(`
+    sai_string_term_size_fail_threshold=4B sai_frozen_term_size_warn_threshold=8B sai_vector_term_size_warn_threshold=4B
+    non_partition_restricted_index_query_enabled=false zero_ttl_on_twcs_warned=true table_properties_ignored=comment`)
+  await prepareWith("ALTER TABLE ks.t ADD (e vector<float, 2>, w text)", ...["v", "full(f)", "e"].map((on) => `CREATE INDEX ON ks.t (${on}) USING 'sai'`))
+  const windows = "compaction = {'class': 'TimeWindowCompactionStrategy'}"
+  for (const [statement, expected] of [
+    [`UPDATE ks.t SET v = 'fits', w = 'not indexed' ${ROW}`, /^ok$/],
+    [`UPDATE ks.t SET v = 'large' ${ROW}`, "refused: Guardrail sai_string_term_size violated: Value of column 'v' has size 5"],
+    [`UPDATE ks.t SET f = {'a'} ${ROW}`, "warning: Guardrail sai_frozen_term_size"],
+    [`UPDATE ks.t SET e = [1, 2] ${ROW}`, "warning: Guardrail sai_vector_term_size"],
+    ["SELECT * FROM ks.t WHERE v = 'a'", /^refused: .*Non-partition key restricted query is not allowed/],
+    ["SELECT * FROM ks.t WHERE v = 'a' AND k = 1", /^ok$/],
+    [`ALTER TABLE ks.t WITH ${windows} AND default_time_to_live = 60`, /^ok$/],
+    ["ALTER TABLE ks.t WITH default_time_to_live = 0", /^warning: Guardrail zero_ttl_on_twcs .* is not recommended/],
+    ["ALTER TABLE ks.t WITH comment = 'c'", "Ignoring provided values [comment] as they are not supported for Table Properties"],
+    ["CREATE TABLE ks.n (k int PRIMARY KEY) WITH comment = 'c' AND gc_grace_seconds = 7", "Ignoring provided values [comment]"],
+  ] as const) expect.soft(await verdict(ask("u", statement)), statement).toMatch(expected)
+  const tablesWith = async (option: string): Promise<number> =>
+    (await ask("u", `SELECT * FROM system_schema.tables WHERE ${option} ALLOW FILTERING`)).rows.length
+  expect([await tablesWith("comment = 'c'"), await tablesWith("gc_grace_seconds = 7")]).toEqual([0, 1])
+  await prepareWith("ALTER TABLE ks.t WITH comment = 'c'")
+  expect(await tablesWith("comment = 'c'")).toBe(1)
+})
+
+test("filters on several columns count where replicas are merged", async () => {
+  const { ask, prepareWith } = await guarded("intersect_filtering_query_enabled=false", { nodes: 2 })
+  await prepareWith(`CREATE KEYSPACE two ${REPLICATION.replace("1", "2")}`, "CREATE TABLE two.t (k int PRIMARY KEY, v text, l list<int>)")
+  const read = (table: string, where: string, level: "one" | "all"): Promise<string> =>
+    verdict(ask("u", `SELECT * FROM ${table} WHERE ${where} ALLOW FILTERING`, { consistency: CONSISTENCY[level] }))
+  const both = "v = 'a' AND l CONTAINS 1"
+  expect(await read("two.t", both, "all")).toContain("refused: Guardrail intersect_filtering_query violated")
+  expect([await read("two.t", both, "one"), await read("ks.t", both, "all"), await read("two.t", "v = 'a'", "all")]).toEqual(["ok", "ok", "ok"])
+})
+
+test("large partitions are logged by the flush or compaction that writes them, and kept", async () => {
+  const lines: string[] = []
+  const { cluster, ask, prepareWith } = await guarded(
+    "partition_size_warn_threshold=8KiB partition_size_fail_threshold=16KiB partition_tombstones_warn_threshold=2", loggingTo(lines),
+  )
+  const operations = cluster.node(1).parts.store.operations!
+  const { id } = cluster.table("ks", "t")
+  const flushed = async (...statements: string[]): Promise<string[]> => {
+    await prepareWith(...statements)
+    await cluster.wait(operations.flush([id]))
+    return lines.splice(0)
+  }
+  const large = (k: number, c: number): string => `INSERT INTO ks.t (k, c, v) VALUES (${k}, ${c}, '${"x".repeat(9000 + 10 * k)}')`
+  const deletions = (k: number, count: number): string[] => Array.from({ length: count }, (_, c) => `DELETE FROM ks.t WHERE k = ${k} AND c = ${c}`)
+  expect(await flushed(large(1, 1), ...deletions(2, 2), ...deletions(3, 3))).toEqual([
+    expect.stringMatching(/partition_size violated: Partition ks.t:1 on sstable \S+ has size 90\d\d, this exceeds the warning threshold of 8192/),
+    expect.stringMatching(/partition_tombstones violated: Partition ks.t:3 on sstable \S+ has 3 tombstones/),
+  ])
+  await flushed(large(1, 2))
+  await cluster.wait(operations.compact([id]))
+  expect(lines.splice(0)[0]).toMatch(/ks.t:1 .* has size 18\d{3}, this exceeds the failure threshold of 16384/)
+  expect((await ask("u", "SELECT c FROM ks.t")).rows).toHaveLength(2)
+  const many = await flushed(...Array.from({ length: 15 }, (_, k) => large(k, 3)))
+  expect(many.map((line) => Number(/ks.t:(\d+)/.exec(line)?.[1]))).toEqual([14, 13, 12, 11, 10, 9, 8, 7, 6, 5])
+})
+
+test("another node's disk fills: writes to its keys are warned of, then refused, until there is room", async () => {
+  const lines: string[] = []
+  const { cluster, ask, prepareWith } = await guarded(
+    "data_disk_usage_percentage_warn_threshold=20 data_disk_usage_percentage_fail_threshold=60 data_disk_usage_max_disk_size=10MiB",
+    { nodes: 2, ...loggingTo(lines) },
+  )
+  await prepareWith("CREATE TABLE ks.n (k int PRIMARY KEY, n counter)")
+  const keyOn = (node: number): number => [...Array(50).keys()].find((k) => findKey(cluster.node(1).parts, "ks.t", `${k}`).replicas[0] === `10.0.0.${node}:7000`)!
+  const [near, far] = [keyOn(1), keyOn(2)]
+  const insert = (k: number): string => `INSERT INTO ks.t (k, c) VALUES (${k}, 0)`
+  const afterMeasuring = async (): Promise<string> => {
+    await cluster.sleep(6000)
+    return verdict(ask("u", insert(far)))
+  }
+  expect(await afterMeasuring()).toBe("ok")
+  await ask("u", `INSERT INTO ks.t (k, c, v) VALUES (${far}, 1, ?)`, { values: [Buffer.alloc(3 << 20, "x")] })
+  expect(await afterMeasuring()).toBe("warning: Guardrail replica_disk_usage violated: Replica disk usage exceeds warning threshold")
+  const { disk } = cluster.node(2).process
+  disk.capacityBytes = disk.usedBytes + (4 << 20)
+  const refused = "refused: Guardrail replica_disk_usage violated: Write request failed because disk usage exceeds failure threshold"
+  expect(await afterMeasuring()).toBe(refused)
+  const batch = `BEGIN BATCH ${insert(near)}; ${insert(far)} APPLY BATCH`
+  for (const other of [batch, `INSERT INTO ks.t (k, c) VALUES (${far}, 9) IF NOT EXISTS`, `UPDATE ks.n SET n += 1 WHERE k = ${far}`]) {
+    expect(await verdict(ask("u", other)), other).toBe(refused)
+  }
+  expect([await verdict(ask("u", insert(near))), await verdict(ask("cassandra", insert(far)))]).toEqual(["ok", "ok"])
+  disk.capacityBytes = null
+  await ask("u", "TRUNCATE ks.t")
+  expect(await afterMeasuring()).toBe("ok")
+  expect(lines).toEqual([expect.stringContaining("%(Stuffed) exceeds warning threshold of 20%"), expect.stringContaining("%(Full) exceeds failure")])
+})
+
+function loggingTo(lines: string[]): Partial<ClusterOptions> {
+  return { warned: (_, line) => void lines.push(line) }
+}

@@ -2,8 +2,10 @@
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
 import type { ClientOptions, ClientResult, SimulatedClient } from "../../simulation/simulated-client.ts"
+import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as flush } from "../../storage/jobs/flush.ts"
 
 export interface SecuredNode {
   readonly cluster: SimulatedCluster
@@ -13,10 +15,12 @@ export interface SecuredNode {
   prepareWith(...statements: string[]): Promise<void>
 }
 
-export async function securedNode(settings: Partial<SecuritySettings> = {}, config: Partial<NodeConfig> = {}): Promise<SecuredNode> {
+export async function securedNode(
+  settings: Partial<SecuritySettings> = {}, config: Partial<NodeConfig> = {}, options: Partial<ClusterOptions> = {},
+): Promise<SecuredNode> {
   const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "first", hashRounds: 4, ...settings }
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 1, simulation: { bodies: { password } }, configure: () => ({ ...config, security }),
+    seed: 1, nodes: 1, simulation: { bodies: { password, flush, compact } }, configure: () => ({ ...config, security }), ...options,
   })
   const client: SecuredNode["client"] = (role, remote = "10.0.0.99:40000") => {
     const made = cluster.client(1)

@@ -7,6 +7,8 @@ export interface ThresholdTexts {
   readonly failure: Text
 }
 
+const VALUE_SIZE = alike((what, value) => `Value of column '${what}' has size ${value}, this exceeds`)
+
 /** Each has the settings NAME_warn_threshold and NAME_fail_threshold. */
 export const THRESHOLDS = {
   keyspaces: {
@@ -49,7 +51,18 @@ export const THRESHOLDS = {
     failure: (what, value, limit) => `Aborting query because the cartesian product of the IN restrictions on ${what} `
       + `produces ${value} values, this exceeds fail threshold of ${limit}.`,
   },
-  column_value_size: alike((what, value) => `Value of column '${what}' has size ${value}, this exceeds`),
+  column_value_size: VALUE_SIZE,
+  sai_string_term_size: VALUE_SIZE,
+  sai_frozen_term_size: VALUE_SIZE,
+  sai_vector_term_size: VALUE_SIZE,
+  partition_size: alike((what, value) => `Partition ${what} has size ${value}, this exceeds`, " Too large partitions can cause performance problems."),
+  partition_tombstones: alike(
+    (what, value) => `Partition ${what} has ${value} tombstones, this exceeds`, " Partitions with too many tombstones can cause performance problems.",
+  ),
+  data_disk_usage_percentage: {
+    warning: (what, value, limit) => `Local data disk usage ${value}%(${what}) exceeds warning threshold of ${limit}%`,
+    failure: (what, value, limit) => `Local data disk usage ${value}%(${what}) exceeds failure threshold of ${limit}%, will stop accepting writes`,
+  },
   collection_size: alike((what, value) => `Detected collection ${what} of size ${value}, this exceeds`),
   items_per_collection: alike((what, value) => `Detected collection ${what} with ${value} items, this exceeds`),
   vector_dimensions: alike((what, value) => `${what} has a vector of ${value} dimensions, this exceeds`),
@@ -73,6 +86,17 @@ export const FEATURES = {
   uncompressed_tables_enabled: ["uncompressed_tables_enabled", "Uncompressed table is not allowed"],
   compact_tables_enabled: ["compact_tables", "Creation of new COMPACT STORAGE tables is not allowed"],
   simplestrategy_enabled: ["simplestrategy", "SimpleStrategy is not allowed"],
+  non_partition_restricted_index_query_enabled: ["non_partition_restricted_index_query_enabled", "Non-partition key restricted query is not allowed. "
+    + "Executing a query on secondary indexes without partition key restriction might degrade performance"],
+  zero_ttl_on_twcs_enabled: ["zero_ttl_on_twcs",
+    "0 default_time_to_live on a table with TimeWindowCompactionStrategy compaction strategy is not allowed. "
+    + "It is suspicious to use default_time_to_live set to 0 with such compaction strategy. Please keep in mind that data will not start to "
+    + "automatically expire after they are older than a respective compaction window unit of a certain size. Please set TTL for your INSERT or "
+    + "UPDATE statements if you expect data to be expired as table settings will not do it."],
+  intersect_filtering_query_enabled: ["intersect_filtering_query",
+    "Filtering query with intersection on mutable columns at consistency level requiring coordinator reconciliation is not allowed. "
+    + "Filtering queries involving an intersection on multiple mutable (i.e. non-key) columns over unrepaired data at read consistency levels "
+    + "that would require coordinator reconciliation may violate the guarantees of those consistency levels."],
 } as const
 
 /** Each has the settings NAME_warned and NAME_disallowed. */
@@ -85,8 +109,8 @@ export const LISTS = {
 export type Threshold = keyof typeof THRESHOLDS
 export type Feature = keyof typeof FEATURES
 
-function alike(start: (what: string, value: number) => string): ThresholdTexts {
-  const text = (kind: string): Text => (what, value, limit) => `${start(what, value)} the ${kind} threshold of ${limit}.`
+function alike(start: (what: string, value: number) => string, reason = ""): ThresholdTexts {
+  const text = (kind: string): Text => (what, value, limit) => `${start(what, value)} the ${kind} threshold of ${limit}.${reason}`
   return { warning: text("warning"), failure: text("failure") }
 }
 

@@ -1,22 +1,28 @@
 // Guardrails on requests. They are asked when a statement is run, not when it is compiled, because all roles share its plan.
 // As in Cassandra they hold for roles that are no superusers; those on tombstones hold for everybody.
-import { ReadFailureError, consistencyName } from "../../cql/errors.ts"
+import { CONSISTENCY, ReadFailureError, consistencyName } from "../../cql/errors.ts"
 import type { Statement } from "../../cql/language/ast.ts"
 import { parseCounted } from "../../cql/language/parse.ts"
 import type { CasRequest, Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
+import { coversAll } from "../../cql/select/select-index.ts"
 import { SelectPlan } from "../../cql/select/select-plan.ts"
 import type { KeyRestriction } from "../../cql/select/select-restriction.ts"
 import { orderValues } from "../../cql/statements/bind-variables.ts"
 import { ConditionalPlan } from "../../cql/writes/cas-plan.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
 import { FIRST_USER_TABLE } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { blockFor } from "../cluster/consistency.ts"
+import { mutationSizeAt } from "../requests/mutation-tables.ts"
 import { Guard } from "./guard.ts"
 import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
 import type { Feature } from "./guardrail-texts.ts"
+import { DISK_STATE } from "./storage-guardrails.ts"
 import { TombstoneGuard } from "./tombstone-guard.ts"
 import { ABOUT_VALUES, guardValues } from "./value-guardrails.ts"
 
@@ -29,12 +35,15 @@ export interface GuardrailDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly isGuarded: (client: ClientState) => boolean
+  /** The DISK_STATE of each node whose disk is not spacious. */
+  readonly tightDisks: ReadonlyMap<NodeId, number>
 }
 
 /** What a statement uses, whatever is bound to it. */
 interface Usage {
   readonly features: readonly Feature[]
   readonly properties: readonly string[]
+  readonly filtersSeveral: boolean
 }
 
 /** Its methods add warnings to the reply, or throw InvalidRequestError before anything has changed. */
@@ -64,14 +73,31 @@ export class RequestGuardrails {
     if (plan.kind === "cas") guard.values("write_consistency_levels", [level, consistencyName(options.serialConsistency)])
     if (plan.kind !== "read") return
     guard.values("read_consistency_levels", [level])
+    if (usage.filtersSeveral && level !== "ONE" && level !== "LOCAL_ONE") {
+      const copies = blockFor(CONSISTENCY.all, this.#deps.metadata.current().replication(plan.table.keyspace), "")
+      if (copies > 1) guard.feature("intersect_filtering_query_enabled")
+    }
     guard.threshold("page_size", plan.table.name, options.pageSize)
     if (plan instanceof SelectPlan) guardIn(guard, plan, orderValues(options.values, prepared.bindVariables))
   }
 
   mutations(mutations: Buffer, reply: Reply): void {
-    const { metadata, clock, isGuarded } = this.#deps
+    const { metadata, clock, isGuarded, tightDisks } = this.#deps
+    if (tightDisks.size > 0 && isGuarded(reply.client)) this.#guardDisks(new Guard(this.#settings, reply), mutations)
     if (!this.#looksAtValues || !isGuarded(reply.client)) return
     guardValues(new Guard(this.#settings, reply), mutations, metadata.current().schema, clock.nowMicros())
+  }
+
+  #guardDisks(guard: Guard, mutations: Buffer): void {
+    const snapshot = this.#deps.metadata.current()
+    for (let rest = mutations; rest.length > 0; rest = rest.subarray(mutationSizeAt(rest, 0))) {
+      const table = snapshot.schema.tableById(firstTable(rest))
+      if (table === null) continue
+      for (const node of snapshot.placement(table.keyspace, mutationTokenHigh(rest), mutationTokenLow(rest)).write) {
+        const state = this.#deps.tightDisks.get(node)
+        if (state !== undefined) guard.tightDisk(state === DISK_STATE.full)
+      }
+    }
   }
 
   /** The same update, whose mutation is judged before it is proposed. */
@@ -123,6 +149,13 @@ function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, val
   guard.threshold("in_select_cartesian_product", "clustering key", combinations(where.clustering))
 }
 
+/** By several columns outside the primary key, which indexes do not answer alone. */
+function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): boolean {
+  const restrictions = [...where.filters, ...where.conditions]
+  const columns = restrictions.flatMap((each) => ("columns" in each ? each.columns : [each.column]))
+  return new Set(columns.filter(({ kind }) => kind === "regular" || kind === "static")).size > 1 && !coversAll(table, restrictions, ann !== null)
+}
+
 function usageOf(statement: Statement, plan: Plan): Usage {
   const { kind } = statement
   const members = kind === "batch" ? [statement, ...statement.statements] : [statement]
@@ -137,11 +170,13 @@ function usageOf(statement: Statement, plan: Plan): Usage {
     drop_truncate_table_enabled: kind === "dropTable" || kind === "truncate",
     drop_keyspace_enabled: kind === "dropKeyspace",
     compact_tables_enabled: kind === "createTable" && statement.compactStorage,
+    non_partition_restricted_index_query_enabled: plan instanceof SelectPlan && plan.definition.where.usesIndex && plan.definition.where.keys === null,
   }
   const given = kind === "alterTable" ? statement.alteration : statement
   const hasProperties = given.kind === "options" || given.kind === "createTable" || given.kind === "createView" || given.kind === "alterView"
   return {
     features: (Object.keys(uses) as Feature[]).filter((feature) => uses[feature]),
     properties: hasProperties ? given.properties.map(({ name }) => name) : [],
+    filtersSeveral: plan instanceof SelectPlan && filtersSeveral(plan),
   }
 }

@@ -38,10 +38,17 @@ function guardDefinition(guard: Guard, name: string, old: KeyspaceDescriptor | u
   const isNamed = (each: { readonly name: string }): boolean => each.name === name
   const isPlain = (keyspace?: KeyspaceDescriptor): boolean => keyspace?.tables.find(isNamed)?.options.compression["enabled"] === "false"
   if (isPlain(next) && !isPlain(old)) guard.feature("uncompressed_tables_enabled")
+  if (keepsWindowsForEver(next.tables.find(isNamed)) && !keepsWindowsForEver(old?.tables.find(isNamed))) guard.feature("zero_ttl_on_twcs_enabled")
   const partsOf = (keyspace?: KeyspaceDescriptor) =>
     [...(keyspace?.tables.find(isNamed)?.columns ?? []), ...(keyspace?.types.find(isNamed)?.fields ?? [])]
   const known = new Set(partsOf(old).map((part) => part.name))
   for (const part of partsOf(next)) if (!known.has(part.name)) guard.threshold("vector_dimensions", part.name, dimensionsOf(part.type))
+}
+
+/** Views are not asked: they cannot have a TTL of their own. */
+function keepsWindowsForEver(table: TableDescriptor | undefined): boolean {
+  if (table === undefined || table.view !== null) return false
+  return table.options.defaultTimeToLive === 0 && (table.options.compaction["class"] ?? "").endsWith("TimeWindowCompactionStrategy")
 }
 
 /** Of the longest vector in it. User types were judged when they were made. */

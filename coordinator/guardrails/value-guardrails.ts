@@ -1,14 +1,15 @@
 // Guardrails on what is written, judged by the mutations: literals, bound values, JSON and results of functions count alike.
 // Of a collection only what one statement adds is seen.
 import { type PartitionUpdate, decodeMutations } from "../../data/decode-mutation.ts"
-import type { Cell } from "../../data/row.ts"
-import type { ColumnSchema, Schema } from "../../data/schema.ts"
+import { visitTerms } from "../../data/index-terms.ts"
+import type { Cell, Row } from "../../data/row.ts"
+import type { ColumnSchema, Schema, TableSchema } from "../../data/schema.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Guard } from "./guard.ts"
 
 /** The settings that need `guardValues`. */
-export const ABOUT_VALUES = /^(column_value_size|collection_size|items_per_collection|m..imum_timestamp)_/
+export const ABOUT_VALUES = /^(column_value_size|collection_size|items_per_collection|m..imum_timestamp|sai)_/
 
 export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, nowMicros: number): void {
   for (const update of decodeMutations(mutations)) {
@@ -19,11 +20,23 @@ export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, now
       guard.threshold("minimum_timestamp", table.name, timestamp, (ms) => nowMicros - 1000 * ms)
     }
     for (const row of update.rows) {
+      guardTerms(guard, table, update.key, row)
       for (const [id, cells] of Map.groupBy(row.cells.filter(({ value }) => value !== null), ({ column }) => column)) {
         const column = table.columnById[id] ?? null
         if (column !== null) guardColumn(guard, column, cells)
       }
     }
+  }
+}
+
+function guardTerms(guard: Guard, table: TableSchema, key: Buffer, row: Row): void {
+  for (const index of table.indexes.filter(({ isStorageAttached }) => isStorageAttached)) {
+    const { id, name, type } = index.column
+    const kind = type.kind === "vector" ? "vector" : type.kind === "tuple" || ("frozen" in type && type.frozen) ? "frozen" : "string"
+    const judge = (term: Uint8Array | null): void => guard.threshold(`sai_${kind}_term_size`, name, term?.length ?? 0)
+    // An index of vectors stores no terms.
+    if (kind === "vector") judge(row.cells.find(({ column }) => column === id)?.value ?? null)
+    else visitTerms(table, index, key, row, judge)
   }
 }
 

@@ -29,7 +29,7 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { validateForCas, validateForCasCommit, validateForCounters, validateForRead, validateForWrite } from "../cluster/consistency.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
-import { RequestGuardrails } from "../guardrails/request-guardrails.ts"
+import { type GuardrailDeps, RequestGuardrails } from "../guardrails/request-guardrails.ts"
 import type { Executor } from "./newest-schema.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
@@ -67,6 +67,7 @@ export interface ExecutorDeps {
   /** Runs user-defined functions; left out: there are none. */
   readonly scripts?: Pick<ScriptHost, "begin">
   readonly guardrails?: GuardrailSettings
+  readonly tightDisks: GuardrailDeps["tightDisks"]
   /** Absent: nobody logs in, and everybody may do everything. */
   readonly logins?: Pick<RoleExecutionDeps, "hashPassword"> & Omit<AccessDeps, "metadata">
   readonly partitioner?: string
@@ -133,7 +134,7 @@ export class StatementExecutor implements Executor {
     this.#batches = new BatchWriter(coordinator)
     this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
-    this.#guardrails = deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { self, metadata, clock, isGuarded })
+    this.#guardrails = deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { ...deps, isGuarded })
     this.#batchLimits = batchLimits(deps.guardrails)
     this.#suspectBytes = Math.min(SUSPECT_BYTES, coordinator.maxMutationBytes)
     const compile = (text: string): Prepared => this.#compiled(text, null).prepared

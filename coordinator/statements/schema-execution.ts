@@ -39,6 +39,8 @@ const MOVE_POLL_MS = 100
 export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan, timestamps: WriteTimestamps, reply: Reply): Promise<void> {
   const { metadata, clock, random, coordinator, access, guardrails } = deps
   const isGuarded = guardrails !== undefined && access !== null && !access.roleOf(reply.client).isSuper
+  const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
+  const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
   const earlier = reply.warnings ?? []
   // Whether there is anything to do, or to refuse, must not be said by a schema that others have changed since.
   const isNewest = await metadata.reachedNewest()
@@ -49,7 +51,7 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
     const owner = access?.ownerFor(reply.client) ?? null
     let outcome: SchemaOutcome
     try {
-      outcome = plan.transform(snapshot.schema, snapshot.schemaDescriptor, timestamps.nextMicros(), () => random.uuid(), clusterShape(snapshot))
+      outcome = transform(snapshot.schema, snapshot.schemaDescriptor, timestamps.nextMicros(), () => random.uuid(), clusterShape(snapshot))
     } catch (error) {
       if (isNewest || !(error instanceof RequestError)) throw error
       throw new RequestError(ERROR_CODE.server, `This node could not ask for the newest schema. By the one it has: ${error.message}`)

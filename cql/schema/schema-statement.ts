@@ -23,12 +23,21 @@ export function compileSchemaStatement(statement: SchemaStatement, keyspace: str
   const transform = transformOf(statement, keyspace, functions)
   return {
     kind: "schema", needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),
+    withoutProperties: (names) => compileSchemaStatement(withoutProperties(statement, names), keyspace, functions),
     transform: (schema, descriptor, ...rest) => {
       const outcome = transform(schema, descriptor, ...rest)
       checkGrowth(descriptor, outcome.next)
       return withoutNothing(outcome, descriptor)
     },
   }
+}
+
+function withoutProperties(statement: SchemaStatement, names: readonly string[]): SchemaStatement {
+  const without = <T extends { readonly properties: readonly { readonly name: string }[] }>(node: T): T =>
+    ({ ...node, properties: node.properties.filter(({ name }) => !names.includes(name)) })
+  const { kind } = statement
+  if (kind === "alterTable" && statement.alteration.kind === "options") return { ...statement, alteration: without(statement.alteration) }
+  return kind === "createTable" || kind === "createView" || kind === "alterView" ? without(statement) : statement
 }
 
 /** What alters nothing is no event. */

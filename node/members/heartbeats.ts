@@ -8,7 +8,9 @@
 //   u32  index     of the leader: what is committed; of others: how far their log is the leader's
 //   u32  load      KiB of tables' files on the node's disk; left out by earlier builds
 //   u32  age       of the sender's disk (disk-age.ts); missing in earlier releases
+//   u8   disk      a DISK_STATE; left out while it is spacious
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
+import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
@@ -42,6 +44,8 @@ export class Heartbeats implements Liveness {
   readonly #loads = new Map<number, number>()
   /** Bytes of tables' files on this node's disk, for others to know. */
   ownLoad = 0
+  /** The DISK_STATE of those nodes, this one among them, that last said that theirs is not spacious. */
+  readonly tightDisks = new Map<number, number>()
   /** An operator wants the others to take this node for down. */
   isSilent = false
   #timer: Timer | null = null
@@ -59,6 +63,7 @@ export class Heartbeats implements Liveness {
       events.heard(message.from, message.epoch, { term: payload.uint32("term"), leader: payload.uint32("leader"), index: payload.uint32("index") })
       if (payload.remaining >= 4) this.#loads.set(message.from, payload.uint32("load"))
       if (payload.remaining >= 4) events.aged(message.from, payload.uint32("age"))
+      this.noteDisk(message.from, payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious)
       this.#judge(message.from)
     })
     router.onLink((peer, up) => {
@@ -104,7 +109,14 @@ export class Heartbeats implements Liveness {
     out.uint32(index)
     out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
     out.uint32(this.#events.age())
+    const disk = this.tightDisks.get(this.#router.self)
+    if (disk !== undefined) out.uint8(disk)
     for (const peer of this.#peers()) this.#router.send(peer, LANE.control)
+  }
+
+  noteDisk(node: number, state: number): void {
+    if (state === DISK_STATE.spacious) this.tightDisks.delete(node)
+    else this.tightDisks.set(node, state)
   }
 
   isAlive(node: number): boolean {

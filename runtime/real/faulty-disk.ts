@@ -88,6 +88,9 @@ export class FaultyDisk implements Disk {
   exists(path: string): boolean {
     return this.#disk.exists(path)
   }
+  freeBytes(directory: string): number {
+    return WANTS_ROOM.has(this.#fault("write", directory)?.code ?? null) ? 0 : this.#disk.freeBytes(directory)
+  }
   list(directory: string): string[] {
     return this.#disk.list(directory)
   }

@@ -37,6 +37,11 @@ export class RealDisk implements Disk {
     return fs.existsSync(path)
   }
 
+  freeBytes(directory: string): number {
+    const { bavail, bsize } = attempt(directory, "statfs", () => fs.statfsSync(directory))
+    return bavail * bsize
+  }
+
   list(directory: string): string[] {
     return attempt(directory, "list", () => fs.readdirSync(directory).toSorted())
   }

@@ -87,6 +87,10 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     return used
   }
 
+  freeBytes(): number {
+    return this.capacityBytes === null ? Infinity : Math.max(this.capacityBytes - this.usedBytes, 0)
+  }
+
   /** The process that uses the disk is gone. */
   kill(): void {
     this.#generation++

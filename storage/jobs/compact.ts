@@ -1,6 +1,7 @@
 // Merges SSTables of one table into one or several, and leaves out what may be purged.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
+import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { MIN_TOKEN, rangeContains } from "../../data/token.ts"
@@ -23,6 +24,7 @@ const PER_TURN = 500
 
 export interface CompactSpec {
   readonly table: TableDescriptor
+  readonly partitionLimits?: PartitionMeasures | null
   /** Newest first. */
   readonly inputs: readonly string[]
   readonly output: OutputSpec
@@ -68,7 +70,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     const counting = pace.counting(disk)
     const walk = new PartitionWalk(spec.inputs.map((path) => new SSTableCursor(open(counting, path), table)))
     const purger = spec.purge === null ? null : new Purger(table, spec.purge, spec.purge.others.map((path) => open(disk, path)))
-    output = new CompactionOutput(disk, spec.output, writerOptions(spec.table), purger, table.dropped?.gone ?? null, spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten))
+    output = new CompactionOutput(disk, spec.output, writerOptions(spec.table, spec.partitionLimits), purger, table.dropped?.gone ?? null, spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten))
     const isOwned = spec.owned === undefined ? null : (high: number, low: number) => spec.owned?.some((range) => rangeContains(range, high, low)) === true
     const merged = await mergeAll(walk, table, output, isOwned, async () => {
       signal.throwIfAborted()

@@ -1,5 +1,6 @@
 // Writes a frozen memtable to an SSTable, straight from its shared slabs.
 import type { Disk } from "../../runtime/disk.ts"
+import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { MemtableSource } from "../memtable/memtable-source.ts"
@@ -13,6 +14,7 @@ import { SSTableWriter } from "../sstable/sstable-writer.ts"
 
 export interface FlushSpec {
   readonly table: TableDescriptor
+  readonly partitionLimits?: PartitionMeasures | null
   readonly slabs: readonly SharedArrayBuffer[]
   readonly shards: PartitionIndexShards
   /** Of the SSTable. */
@@ -34,7 +36,7 @@ export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Pro
   const memtable = { arena, rows: new RowVector(arena, table.compareClustering), tombstoneRewrites: 0 }
   const source = new MemtableSource(null)
   const merge = new PartitionMerge()
-  const writer = new SSTableWriter(disk, spec.path, writerOptions(spec.table))
+  const writer = new SSTableWriter(disk, spec.path, writerOptions(spec.table, spec.partitionLimits))
   const output = new PartitionOutput(writer)
   try {
     for (const shard of spec.shards) {

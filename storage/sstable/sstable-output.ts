@@ -1,6 +1,7 @@
 // Writes merged partitions to an SSTable: the common part of flush and compaction.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
+import type { PartitionMeasures } from "../../data/local-store.ts"
 import { encodeRangeTombstone } from "../../data/row-format.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
@@ -13,12 +14,12 @@ export interface SSTableJobResult {
   readonly written: SSTableSummary | null
 }
 
-export function writerOptions(descriptor: TableDescriptor): SSTableWriterOptions {
+export function writerOptions(descriptor: TableDescriptor, partitionLimits: PartitionMeasures | null = null): SSTableWriterOptions {
   const { options } = descriptor
   const { clustering, compareClustering } = resolveTable(descriptor)
   return {
     compression: compressionOf(options.compression), bloomFilterFpChance: options.bloomFilterFpChance,
-    compareClustering: clustering.length === 0 ? null : compareClustering,
+    compareClustering: clustering.length === 0 ? null : compareClustering, partitionLimits,
   }
 }
 

@@ -41,6 +41,10 @@ export class StatisticsCollector {
     this.#compare = compareClustering
   }
 
+  get tombstones(): number {
+    return this.#tombstones
+  }
+
   /** A partition or range deletion, or a static row, is there. */
   notOnlyRows(): void {
     this.#onlyRows = false

@@ -3,11 +3,13 @@
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { AppendFile, Disk } from "../../runtime/disk.ts"
 import { ByteWriter } from "../../data/bytes.ts"
+import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 import type { Deletion } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import { FilterWriter } from "./filter-writer.ts"
+import { LargePartitions } from "./large-partitions.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 import {
@@ -27,11 +29,14 @@ export interface SSTableWriterOptions {
   readonly bloomFilterFpChance: number
   /** Null: the table has no clustering columns. */
   readonly compareClustering: TableSchema["compareClustering"] | null
+  readonly partitionLimits?: PartitionMeasures | null
 }
 
 export interface SSTableSummary {
   readonly bytes: number
   readonly statistics: SSTableStatistics
+  /** The largest of those above `partitionLimits`. */
+  readonly largePartitions: readonly LargePartition[]
 }
 
 export class SSTableWriter {
@@ -40,6 +45,7 @@ export class SSTableWriter {
   readonly #options: SSTableWriterOptions
   readonly #file: AppendFile
   readonly #statistics: StatisticsCollector
+  readonly #large: LargePartitions | null
   /** Stored blocks not yet written. */
   readonly #out = new ByteWriter(WRITE_BYTES + (64 << 10))
   readonly #block = new ByteWriter(16 << 10)
@@ -67,6 +73,8 @@ export class SSTableWriter {
     this.#path = path
     this.#options = options
     this.#statistics = new StatisticsCollector(options.compareClustering)
+    const { partitionLimits = null } = options
+    this.#large = partitionLimits === null ? null : new LargePartitions(partitionLimits)
     this.#filters = new FilterWriter(options.bloomFilterFpChance)
     this.#file = disk.appendFile(this.#temporaryPath, { truncateTo: 0 })
     this.#append(encodeFileHeader())
@@ -85,6 +93,7 @@ export class SSTableWriter {
     // Out of order they would be written all the same, and never found again.
     const order = this.#firstToken === null ? 1 : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) || Buffer.compare(key, this.#key.view())
     assert(order > 0, "the partitions of an SSTable ascend")
+    this.#endPartition()
     this.#tokenHigh = tokenHigh
     this.#tokenLow = tokenLow
     this.#key.reset()
@@ -139,6 +148,7 @@ export class SSTableWriter {
   /** Writes the rest, makes the file durable under its name. REQUIRES: at least one partition. */
   async finish(): Promise<SSTableSummary> {
     assert(this.#firstToken !== null, "an SSTable has a partition")
+    this.#endPartition()
     if (this.#entryCount > 0) this.#endBlock()
     if (this.#indexEntries.length > 0) this.#endIndexBlock()
     writeOffsets(this.#summary, this.#summaryEntries)
@@ -156,13 +166,17 @@ export class SSTableWriter {
     this.#close()
     this.#disk.rename(this.#temporaryPath, this.#path)
     await syncDirectory(this.#disk, this.#path.slice(0, this.#path.lastIndexOf("/")))
-    return { bytes, statistics }
+    return { bytes, statistics, largePartitions: this.#large?.found ?? [] }
   }
 
   /** Removes what was written. */
   abandon(): void {
     this.#close()
     removeQuietly(this.#disk, this.#temporaryPath)
+  }
+
+  #endPartition(): void {
+    this.#large?.endPartition(this.#key.view(), { size: this.#plainBytes + this.#block.length, tombstones: this.#statistics.tombstones })
   }
 
   #close(): void {

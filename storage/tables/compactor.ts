@@ -17,6 +17,7 @@ import { toBigInt } from "../../data/timestamp.ts"
 import { Buffer, assert, md5 } from "../../runtime/pure.ts"
 import type { Background } from "./background.ts"
 import type { Flushes } from "./flushes.ts"
+import { sstablePath } from "../directory/data-directory.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTableFiles } from "./sstable-files.ts"
 import type { SSTable } from "../sstable/sstable.ts"
@@ -305,7 +306,7 @@ export class Compactor {
   async #merge(task: Task): Promise<void> {
     const { table, choice, inputs, control } = task
     const { generation } = table
-    const { jobs } = this.#state
+    const { jobs, events, options: { partitionLimits } } = this.#state
     const directory = await this.#files.directory(table)
     // From here to the job's start nothing waits: what it is to read is what is pinned.
     const known = new Set(table.sstables)
@@ -314,13 +315,16 @@ export class Compactor {
       const count = 1 + choice.boundaries.length + Math.ceil((2 * task.bytes) / choice.maxOutputBytes)
       const firstNumber = this.#files.reserve(count)
       const spec = {
-        table: table.schema.descriptor, inputs: inputs.map(({ path }) => path), control: control.shared,
+        table: table.schema.descriptor, inputs: inputs.map(({ path }) => path), control: control.shared, partitionLimits,
         output: { directory, firstNumber, count, maxOutputBytes: choice.maxOutputBytes, boundaries: choice.boundaries },
         purge: choice.owned === undefined && choice.forgotten === undefined && this.#mayPurge(table) ? this.#fence(table, inputs) : null,
         ...(choice.owned === undefined ? {} : { owned: choice.owned }), ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
       }
       const result = await unlessCleared(table, generation, jobs.run("compact", spec, this.#background.signal))
       if (result === null) return
+      for (const { number, summary } of result.written) {
+        for (const large of summary.largePartitions) events.largePartition?.(table.schema, sstablePath(directory, number), large)
+      }
       const opened: SSTable[] = []
       const { changes } = table
       // A write that comes behind the look for latecomers may leave the shadow of what is purged.

@@ -262,9 +262,11 @@ export class Flushes {
     const { table, memtable, generation } = task
     const number = this.#files.reserve(1)
     const path = sstablePath(await this.#files.directory(table), number)
-    const spec = { table: table.schema.descriptor, slabs: memtable.arena.slabs, shards: memtable.index.shards(), path }
+    const { partitionLimits } = this.#state.options
+    const spec = { table: table.schema.descriptor, slabs: memtable.arena.slabs, shards: memtable.index.shards(), path, partitionLimits }
     try {
       const { written } = await this.#state.jobs.run("flush", spec, this.#background.signal)
+      for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)
       // Before the manifest names it: a file that cannot be opened would be live on the disk and not in memory.
       if (written !== null && table.generation === generation) task.sstable = this.#files.open(table, number)
     } catch (error) {

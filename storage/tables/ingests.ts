@@ -59,9 +59,11 @@ export class Ingests {
     let isLive = false
     try {
       const path = sstablePath(await this.#files.directory(table), number)
-      const spec = { table: table.schema.descriptor, mutations, spare: this.#spare.splice(0), path }
+      const { partitionLimits } = this.#state.options
+      const spec = { table: table.schema.descriptor, mutations, spare: this.#spare.splice(0), path, partitionLimits }
       const { written, spare } = await this.#state.jobs.run("ingest", spec, this.#background.signal)
       this.#spare = [...spare]
+      for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)
       if (written === null || table.generation !== generation) return
       sstable = this.#files.open(table, number)
       isLive = await this.#install(table, generation, sstable)

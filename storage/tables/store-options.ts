@@ -1,3 +1,4 @@
+import type { PartitionMeasures } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { CommitLogSync } from "../log/commit-log.ts"
 
@@ -49,6 +50,8 @@ export interface StoreOptions {
   readonly deletedRowsPerShare: number
   /** A range with so much in files is hashed by a worker when it is repaired (file-digests.ts). */
   readonly digestJobFromBytes: number
+  /** Larger partitions are told of when they are written to an SSTable. Null: none is measured. */
+  readonly partitionLimits: PartitionMeasures | null
 }
 
 export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
@@ -76,4 +79,5 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   rowsPerShare: 10_000,
   deletedRowsPerShare: 200,
   digestJobFromBytes: 2 << 20,
+  partitionLimits: null,
 }
