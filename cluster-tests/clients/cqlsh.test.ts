@@ -179,9 +179,10 @@ ours("npm run cqlsh runs it", async () => {
   expect((await run(process.execPath, [LAUNCHER, "cqlsh", "-e", "SELECT * FROM ks.nope", address], ROOT)).code).toBe(2)
 })
 
-ours("npm run cqlsh without cqlsh says in one line how to install it", async () => {
-  const { code, stdout, stderr } = await run(process.execPath, [LAUNCHER, "cqlsh", "-e", "SHOW VERSION"], directory, { PATH: directory })
-  expect([code, stdout]).toEqual([1, ""])
+ours("npm run cqlsh without cqlsh says in one line how to install it, and answers all the same", async () => {
+  const words = [LAUNCHER, "cqlsh", "-e", "SELECT key FROM system.local", address]
+  const { code, stdout, stderr } = await run(process.execPath, words, directory, { PATH: directory })
+  expect([code, stdout]).toEqual([0, LOCAL.stdout])
   expect(stderr).toMatch(/^cqlsh is not installed: .*pip install cqlsh.*\n$/)
 })
 

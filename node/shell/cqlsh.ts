@@ -1,4 +1,5 @@
 // `npm run cqlsh`: the real cqlsh with the words given, found on the path or in the cache where the tests install it.
+// Where there is none, the small shell answers in its place.
 import { spawn, spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { join, resolve } from "node:path"
@@ -33,8 +34,9 @@ function findCqlsh(): [string, ...string[]] | null {
 export async function runCqlsh(words: readonly string[]): Promise<number> {
   const cqlsh = findCqlsh()
   if (cqlsh === null) {
-    process.stderr.write(`cqlsh is not installed: python3 -m venv ${CQLSH_ENVIRONMENT} && ${CQLSH_ENVIRONMENT}/bin/pip install cqlsh\n`)
-    return 1
+    const install = `python3 -m venv ${CQLSH_ENVIRONMENT} && ${CQLSH_ENVIRONMENT}/bin/pip install cqlsh`
+    process.stderr.write(`cqlsh is not installed: a smaller shell stands in. For the real one: ${install}\n`)
+    return (await import("./shell.ts")).runShell(words)
   }
   // Ctrl-C is cqlsh's, which gives up the line and goes on. The terminal tells this process too, and it must outlive its child.
   process.on("SIGINT", () => undefined)

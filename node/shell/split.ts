@@ -3,7 +3,7 @@
 
 const PIECE = /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g
 const IS_COMMENT = /^(--|\/\/|\/\*)/
-const OWN = /^(consistency|serial\s+consistency|tracing|paging|expand|show|source|exit|quit|help|clear|cls|unicode|capture|login)\b/i
+const OWN = /^(consistency|serial\s+consistency|describe|desc|tracing|paging|expand|show|source|exit|quit|help|clear|cls|unicode|capture|login)\b/i
 
 export interface Split {
   readonly statements: readonly string[]
