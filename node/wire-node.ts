@@ -302,7 +302,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     self, store: local, router, metadata, liveness: heartbeats, clock, random: random.child("coordinator"), hints, voided, waiting, derive: views.derive, virtualTables: createVirtualTables(system),
     viewWaits: views.synchronous, timeouts, changes: storage.changes, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() }, writesSettled: () => local.writesSettled(),
-    figureSizes: config.figureSizes,
+    figureSizes: config.figureSizes, syncsBeforeAck: config.storage.commitlogSync !== "periodic",
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
     ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
   })

@@ -178,8 +178,8 @@ export function knobsOf(text: string): Partial<Knobs> {
   const words = text.split(" ").filter((word) => word !== "")
   return Object.fromEntries(words.map((word) => {
     const [name = "", value = ""] = word.split("=")
-    const choices = CHOICES[name as keyof Knobs] as readonly unknown[] | undefined
-    if (choices === undefined) throw new Error(`no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
+    const choices = CHOICES[name as keyof Knobs] as readonly unknown[]
+    if (!Object.hasOwn(CHOICES, name)) throw new Error(`no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
     const [least, most] = WHOLE_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
     const isNumber = (name in WHOLE_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) && Number(value) >= least && Number(value) <= most
     if (typeof choices[0] !== "string" && !isNumber) throw new Error(`${word}: expected a number from ${least} to ${most}`)

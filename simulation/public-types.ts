@@ -40,8 +40,8 @@ export interface UserWorkload {
   readonly clients?: number
   /** A StatementFailure that a fault explains ends the step. Anything else that is thrown fails the run. */
   step(step: WorkloadStep): Promise<void>
-  /** Called when all faults are over, and again for a minute while it throws. Then the run fails. */
-  check(client: Client): Promise<void>
+  /** Called when all faults are over, and again for a minute while it throws or answers false. Then the run fails. */
+  check(client: Client): Promise<boolean | void>
 }
 
 /** A statement, as the node that coordinated it saw it. */

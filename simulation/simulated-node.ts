@@ -89,6 +89,8 @@ export class SimulatedNode {
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
     const given = { ...config, storage, ...options.config }
+    // Hints and deadlines go by the mode of the log, too: a whole configuration must not put it back.
+    if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
     const ports = portsOf(process, given, options, lag)
     const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
     await startNode(parts)

@@ -75,6 +75,8 @@ describe.skipIf(executablePath === undefined)(`in ${executablePath ?? "a browser
     ])
     await page.getByRole("button", { name: "Heal everything" }).click()
     await expect.poll(faults).toEqual([])
+    // If it has touched its broken disk meanwhile, it has failed, and the next tests would miss it.
+    await ask(directory.path, "POST", "/nodes/node2/start")
     await page.locator("#say").fill("partition node9")
     await page.getByRole("button", { name: "Do it" }).click()
     await page.getByText("there is no node9; the nodes are node1, node2, node3").waitFor()

@@ -4,7 +4,8 @@ import { join, resolve } from "node:path"
 import { Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { ask } from "../../node/local/cluster-command.ts"
-import { addressAfter } from "../../node/local/local-cluster.ts"
+import { copySnapshot } from "../../node/local/cluster-copies.ts"
+import { addressAfter, nodesIn } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
@@ -99,8 +100,31 @@ test("logs show what the nodes print", async () => {
 test("reset leaves an empty cluster without faults, and the snapshots", async () => {
   expect(await belvedere("cluster", "reset", ...data)).toMatchObject({ code: 0, out: "all data are gone, and 2 nodes run\n" })
   expect((await belvedere("fault", "list", ...data)).out).toBe("nothing is broken\n")
+  expect(await belvedere("fault", "list", "--json", ...data)).toMatchObject({ code: 1, out: "" })
   const client = connect(FIRST_ADDRESS)
   expect((await client.execute("SELECT keyspace_name FROM system_schema.keyspaces")).rows.map((row) => row["keyspace_name"] as string).filter((name) => !name.startsWith("system"))).toEqual([])
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   expect(await belvedere("cluster", "fork", "none", ...data)).toMatchObject({ error: expect.stringContaining("there are monday") })
+})
+
+test("names of snapshots that mean something else on the way", async () => {
+  const first = data[1] as string
+  expect.soft(await belvedere("cluster", "snapshot", "..", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("a snapshot's name") })
+  for (const name of ["lock.unfinished", "lock"]) await ask(first, "POST", `/snapshots/${name}`)
+  for (const name of ["lock.unfinished", "lock"]) expect(await copySnapshot(first, name, join(directory.path, name))).toEqual([1, 2])
+  expect(nodesIn(join(directory.path, "lock.unfinished"))).toEqual([1, 2])
+})
+
+test("a node that its disk has stopped is not shown as running, or as healed", async () => {
+  const post = (path: string, words?: string[]): Promise<unknown> => ask(data[1] as string, "POST", path, words)
+  const watched = async (): Promise<unknown> => (await ask(data[1] as string, "GET", "/watch"))["nodes"]
+  const client = connect(FIRST_ADDRESS)
+  await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY)")
+  await post("/faults", ["disk-error", "node2", "--path", "commitlog"])
+  await client.execute("INSERT INTO ks.t (id) VALUES (1)").catch(() => undefined)
+  await expect.poll(watched, { timeout: 20_000 }).toMatchObject([{ state: "running" }, { state: "failed", figures: null }])
+  expect(await post("/faults", ["heal"])).toEqual({ done: expect.stringContaining("cluster restart node2") })
+  expect((await belvedere("cluster", "status", ...data)).out).toMatch(/node2 .* failed .*commit log failed/)
+  await post("/nodes/node2/start")
+  await expect.poll(watched, { timeout: 20_000 }).toMatchObject([{ state: "running" }, { state: "running", figures: { stoppedBy: null } }])
 })

@@ -26,6 +26,7 @@ test("belvedere view verify prints the rows that differ, and ends with 1 if ther
   await connection.query("REFRESH MATERIALIZED VIEW verified.v")
   expect(await belvedere("view", "verify", "verified.v", "--host", FIRST_ADDRESS)).toMatchObject({ code: 0, out: "" })
   expect(await belvedere("view", "verify", "verified.t", ...data)).toMatchObject({ code: 2, out: "" })
+  expect(await belvedere("view", "status", "--port", "1", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("127.0.0.1:1") })
   await connection.query("DROP KEYSPACE verified")
   connection.close()
 })

@@ -76,6 +76,8 @@ export interface CoordinatorDeps {
   readonly viewWaits?: ViewWaits
   readonly virtualTables: ReadonlyMap<TableId, VirtualTable>
   readonly timeouts: CoordinatorTimeouts
+  /** The store answers a write only when the commit log is synced. */
+  readonly syncsBeforeAck?: boolean
   readonly reportBug: ReportBug
   /** What reads for other nodes' copies leave to clients; unset: they do not rest. */
   readonly bulk?: { readonly bytesPerSecond: number; operations(): number }

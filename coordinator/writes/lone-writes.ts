@@ -1,21 +1,27 @@
 // Writes whose only replica is this node: applied and answered in one synchronous step, without a request record. Nothing is
 // allocated when the store is done at once.
-import { type Consistency, WriteFailureError, type WriteType } from "../../cql/errors.ts"
+import { type Consistency, WriteFailureError, WriteTimeoutError, type WriteType } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import type { Epoch } from "../../data/schema.ts"
 import { type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Completion } from "../requests/coordinator.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE } from "../requests/failure.ts"
+import type { RequestTable } from "../requests/request-table.ts"
 import { type LocalWrites, MADE_NOW } from "./local-writes.ts"
 
 export class LoneWrites {
+  readonly #deps: CoordinatorDeps
   readonly #local: LocalWrites
   readonly #view: ClusterView
+  readonly #requests: RequestTable
 
-  constructor(local: LocalWrites, view: ClusterView) {
+  constructor(deps: CoordinatorDeps, local: LocalWrites, view: ClusterView, requests: RequestTable) {
+    this.#deps = deps
     this.#local = local
     this.#view = view
+    this.#requests = requests
   }
 
   /** `readAt`: as Coordinator.write. */
@@ -29,7 +35,25 @@ export class LoneWrites {
     }
     // What a TRUNCATE overtook came before it: it is done, too.
     if (!isPromise(applied)) completion.done(null)
-    else applied.then(() => completion.done(null), (error: unknown) => this.#fail(error, consistency, writeType, completion))
+    else this.#answerLater(applied, consistency, writeType, completion)
+  }
+
+  #answerLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
+    // The store bounds a wait for room, but not one for a disk that hangs.
+    const completion = this.#deps.syncsBeforeAck === true ? this.#withDeadline(client, consistency, writeType) : client
+    applied.then(() => completion.done(null), (error: unknown) => this.#fail(error, consistency, writeType, completion))
+  }
+
+  #withDeadline(completion: Completion, consistency: Consistency, writeType: WriteType): Completion {
+    const request = { requestId: 0, expire: () => completion.done(new WriteTimeoutError(consistency, 0, 1, writeType)) }
+    this.#requests.add(request, this.#deps.timeouts.writeMs)
+    return {
+      done: (error) => {
+        if (request.requestId === 0) return
+        this.#requests.remove(request)
+        completion.done(error)
+      },
+    }
   }
 
   #fail(error: unknown, consistency: Consistency, writeType: WriteType, completion: Completion): void {

@@ -68,7 +68,7 @@ export class WritePath {
     this.#requests = requests
     this.#unanswered = new UnansweredWrites(deps.maxUnansweredBytes)
     this.#local = new LocalWrites(deps)
-    this.#alone = new LoneWrites(this.#local, view)
+    this.#alone = new LoneWrites(deps, this.#local, view, requests)
     deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))
   }

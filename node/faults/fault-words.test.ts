@@ -35,6 +35,7 @@ test.each([
   ["clock advance 999999999d", "expected a time"], ["disk-full node1 --operation sync", "operations of this fault: write"], ["disk-full node1 now", "not understood: now"],
   ["reply --table ks.t", "say what is answered"], ["reply --error Nonsense", "there is no error Nonsense; there are WriteTimeout"], ["reply --error Overloaded --table t", "with its keyspace"],
   ["reply --error Overloaded --consistency MOST", "no consistency level MOST"], ["reply --error", "--error needs a value"], ["partition node1 --twoway", "there is no --twoway"],
+  ["constructor", "unknown fault"], ["reply --error Overloaded --statement --once", "--statement needs a value"],
 ])("refused: %s", (words, why) => {
   expect(() => parse(words)).toThrow(why)
 })

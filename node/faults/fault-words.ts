@@ -43,7 +43,7 @@ const DISK_SLOW_MS = 100
 export function parseFault(words: readonly string[], nodes: readonly string[]): Fault {
   const given = new GivenWords(words, nodes)
   const verb = given.next("a fault")
-  const parse = PARSERS[verb]
+  const parse = Object.hasOwn(PARSERS, verb) ? PARSERS[verb] : undefined
   if (parse === undefined) throw new FaultWordsError(`unknown fault "${verb}"; there are ${Object.keys(PARSERS).join(", ")}`)
   const fault = parse(given)
   given.end()
@@ -160,7 +160,7 @@ class GivenWords {
     const [word] = this.#words.splice(at, 1) as [string]
     if (word !== `--${name}`) return word.slice(name.length + 3)
     const [value] = this.#words.splice(at, 1)
-    if (value === undefined) throw new FaultWordsError(`--${name} needs a value`)
+    if (value === undefined || value.startsWith("--")) throw new FaultWordsError(`--${name} needs a value`)
     return value
   }
 

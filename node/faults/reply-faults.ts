@@ -164,7 +164,10 @@ export class ReplyFaults implements RequestHandler {
 
 function fits({ table, statement, consistency: level }: ReplyRule, { tables, texts }: Asked, consistency: Consistency): boolean {
   // What drivers ask when they connect is meant only when it is named.
-  if (table === null ? !tables.some(({ keyspace }) => !/^system(_|$)/.test(keyspace)) : !tables.some(({ keyspace, name }) => `${keyspace}.${name}` === table)) return false
+  const isMeant = ({ keyspace, name }: TableSchema): boolean =>
+    (table === null ? !/^system(_|$)/.test(keyspace) : [table, table.toLowerCase()].includes(`${keyspace}.${name}`))
+  // A statement that touches no rows, such as CREATE, is met by its text alone.
+  if (tables.length === 0 ? table !== null || statement === null : !tables.some(isMeant)) return false
   if (statement !== null && !texts.some((text) => text.includes(statement.toLowerCase()))) return false
   return level === null || consistencyOf(level) === consistency
 }
@@ -180,7 +183,10 @@ function tablesOf(plan: Plan): readonly TableSchema[] {
     case "read":
     case "write":
     case "cas":
+    case "truncate":
       return [plan.table]
+    case "viewJob":
+      return [plan.view]
     case "batch":
       return plan.statements.map(({ table }) => table)
     default:

@@ -47,7 +47,7 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
   }
   add("add", "add a node, and wait until it has its part of the data").action(({ data }: { data: string }) => run(() => tell(data, "/nodes")))
   add("reset", "end all faults, throw all data away, and begin anew with as many nodes").action(({ data }: { data: string }) => run(() => tell(data, "/reset")))
-  add("snapshot <name>", "copy the data of all nodes as they are now").action((name: string, { data }: { data: string }) => run(() => tell(data, `/snapshots/${encodeURIComponent(name)}`)))
+  add("snapshot <name>", "copy the data of all nodes as they are now").action((name: string, { data }: { data: string }) => run(() => snapshot(name, data)))
   add("fork <name>", "start a second cluster on a snapshot, beside the first and in the foreground")
     .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given")
     .option("--first-address <address>", "loopback address of its first node; a free one unless given", ipv4)
@@ -60,6 +60,13 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
 /** Has it done, and says what is now. */
 export async function tell(data: string, path: string, body?: unknown): Promise<void> {
   process.stdout.write(`${String((await ask(data, "POST", path, body))["done"])}\n`)
+}
+
+async function snapshot(name: string, data: string): Promise<void> {
+  const { checkSnapshotName } = await import("./cluster-copies.ts")
+  // Here already: a URL cannot carry the name "..".
+  checkSnapshotName(name)
+  await tell(data, `/snapshots/${name}`)
 }
 
 interface ForkOptions {
@@ -102,7 +109,8 @@ async function showStatus(data: string): Promise<void> {
   })
 }
 
-function stateText({ state, isPaused, pid, lastEnd }: NodeReport): string {
+function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): string {
+  if (stoppedBy !== null) return `failed    process ${pid} serves nobody until it is restarted: ${stoppedBy}`
   if (isPaused) return `paused    process ${pid}`
   if (pid !== null) return `${state.padEnd(8)}  process ${pid}`
   if (lastEnd === null || lastEnd.wasAsked) return state

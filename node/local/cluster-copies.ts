@@ -20,13 +20,20 @@ import { readMembership, writeMembership } from "../members/membership.ts"
 /** Where nobody tells whether a process stands still. */
 const SETTLE_MS = 50
 const MAX_SETTLE_MS = 5000
+/** Ends the name of a copy that is being made, and that of no snapshot. */
+const UNFINISHED = "~unfinished"
+
+/** Throws an Error for the user. */
+export function checkSnapshotName(name: string): void {
+  if (!/^\w[\w.-]{0,99}$/.test(name)) throw new Error(`a snapshot's name has letters, digits, _, and behind the first also - and ., not "${name}"`)
+}
 
 /** Rejects with an Error when there is one of this name, or the disk has no room for it. */
 export async function takeSnapshot(nodes: readonly LocalNode[], directory: string, name: string): Promise<void> {
-  if (!/^\w[\w.-]{0,99}$/.test(name)) throw new Error(`a snapshot's name has letters, digits, _, - and . only, not "${name}"`)
+  checkSnapshotName(name)
   const target = snapshotPath(directory, name)
   if (existsSync(target)) throw new Error(`there is a snapshot ${name} already: ${target}`)
-  const unfinished = `${target}.unfinished`
+  const unfinished = target + UNFINISHED
   rmSync(unfinished, { recursive: true, force: true })
   mkdirSync(unfinished, { recursive: true })
   const running = nodes.filter((node) => node.process !== null && !node.isPaused)
@@ -63,11 +70,11 @@ export function snapshotPath(directory: string, name: string): string {
 export async function copySnapshot(directory: string, name: string, target: string): Promise<number[]> {
   const source = snapshotPath(directory, name)
   if (!/^\w[\w.-]*$/.test(name) || !existsSync(source)) {
-    const all = existsSync(`${directory}/snapshots`) ? readdirSync(`${directory}/snapshots`).filter((each) => !each.endsWith(".unfinished")) : []
+    const all = existsSync(`${directory}/snapshots`) ? readdirSync(`${directory}/snapshots`).filter((each) => !each.endsWith(UNFINISHED)) : []
     throw new Error(`there is no snapshot ${name} of ${directory}${all.length === 0 ? "" : `; there are ${all.join(", ")}`}`)
   }
   if (existsSync(target)) throw new Error(`${target} exists already: \`belvedere start --data\` starts what is in it, and --into makes the fork elsewhere`)
-  const unfinished = `${target}.unfinished`
+  const unfinished = target + UNFINISHED
   rmSync(unfinished, { recursive: true, force: true })
   copy(source, unfinished)
   const disk = new RealDisk()
@@ -86,7 +93,8 @@ export async function copySnapshot(directory: string, name: string, target: stri
 
 function copy(from: string, to: string): void {
   // Locks are of processes, not of data. Where the file system can, blocks are shared until one side writes.
-  cpSync(from, to, { recursive: true, mode: constants.COPYFILE_FICLONE, filter: (path) => !/(^|[/\\.])lock(\.takeover)?$/.test(path) })
+  const filter = (path: string): boolean => path === from || !/(^|[/\\.])lock(\.takeover)?$/.test(path)
+  cpSync(from, to, { recursive: true, mode: constants.COPYFILE_FICLONE, filter })
 }
 
 export interface ClusterPlace {

@@ -14,7 +14,7 @@ export interface WatchedNode {
   readonly nativePort: number
   /** Of its admin port, where the page is. */
   readonly admin: string
-  readonly state: "stopped" | "starting" | "running" | "stopping" | "paused"
+  readonly state: "stopped" | "starting" | "running" | "stopping" | "paused" | "failed"
   /** Null when it does not answer. */
   readonly figures: (Omit<NodeWatch, "ring"> & {
     /** What it can serve for every key, with three copies, or as many as there are nodes. */
@@ -60,6 +60,7 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
     const given = answers[index] ?? null
     const shown = { name, address, nativePort, admin: `http://${address}:${adminPort}`, state: isPaused ? "paused" as const : state }
     if (given === null) return { ...shown, figures: null }
+    if (given.stoppedBy !== null) return { ...shown, state: "failed", figures: null }
     const { ring: _, ...figures } = given
     const up = figures.up.map(nameOf)
     const sent = Object.fromEntries(Object.entries(figures.sent).map(([place, count]) => [nameOf(place), count]))
@@ -86,6 +87,11 @@ function linksOf({ nodes, faults }: LocalCluster): readonly WatchedLink[] {
 function names(nodes: readonly LocalNode[]): (place: string) => string {
   const byPlace = new Map(nodes.map(({ address, listenPort, name }) => [`${address}:${listenPort}`, name]))
   return (place) => byPlace.get(place) ?? place
+}
+
+/** Why the node serves nobody though its process runs. Null: it serves, or does not answer. */
+export async function failureOf(node: LocalNode): Promise<string | null> {
+  return (await askNode(node))?.stoppedBy ?? null
 }
 
 /** Null when it does not answer. */

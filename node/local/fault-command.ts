@@ -17,6 +17,7 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
     const { data, words } = dataOf(given)
     const [verb, ...rest] = words
     if (verb === undefined || words.includes("--help") || words.includes("-h")) return void process.stdout.write(usage())
+    if (verb === "list" && rest.length > 0) throw new UsageError(`not understood: ${rest.join(" ")}`)
     if (verb === "list") return showFaults(data)
     if (verb === "pause" || verb === "resume" || verb === "kill") {
       if (rest.length === 0) throw new UsageError(`expected a node, as in \`fault ${verb} node2\``)

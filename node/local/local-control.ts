@@ -29,7 +29,7 @@ import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
 import { FaultWordsError } from "../faults/fault-words.ts"
 import { takeSnapshot } from "./cluster-copies.ts"
-import { type FaultReport, findCopies, watchCluster } from "./cluster-watch.ts"
+import { type FaultReport, failureOf, findCopies, watchCluster } from "./cluster-watch.ts"
 import { CONTROL_FILE, type ControlPlace } from "./control-place.ts"
 import type { Journal } from "./journal.ts"
 import type { LocalCluster } from "./local-cluster.ts"
@@ -46,6 +46,8 @@ export interface NodeReport {
   readonly state: LocalNodeState
   readonly isPaused: boolean
   readonly pid: number | null
+  /** The failure of its disk since which it serves nobody. */
+  readonly stoppedBy: string | null
   /** Of the process before this one. */
   readonly lastEnd: { readonly code: number | null; readonly signal: string | null; readonly atMs: number; readonly wasAsked: boolean } | null
 }
@@ -55,7 +57,8 @@ export type NodeVerb = (typeof NODE_VERBS)[number]
 
 /** What each verb does; resolves with a sentence about what is now. */
 const DO: Readonly<Record<NodeVerb, (node: LocalNode, cluster: LocalCluster) => Promise<string>>> = {
-  async start(node) {
+  async start(node, cluster) {
+    if (node.state === "running" && (await failureOf(node)) !== null) return DO.restart(node, cluster)
     if (node.state === "running") return `${node.name} is running already (process ${node.process?.pid})`
     await node.start()
     return `${node.name} runs (process ${node.process?.pid})`
@@ -192,7 +195,7 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
   const path = `${isPost ? "POST" : "GET"} ${top}${name === undefined ? "" : "/NAME"}${verb === undefined ? "" : "/VERB"}${rest.length === 0 ? "" : "/"}`
   switch (path) {
     case "GET nodes":
-      return { status: 200, body: { nodes: cluster.nodes.map(report) } }
+      return { status: 200, body: { nodes: await Promise.all(cluster.nodes.map(report)) } }
     case "POST nodes":
       return done(parts, await addNode(cluster))
     case "POST nodes/NAME/VERB":
@@ -246,11 +249,13 @@ async function changeFaults(cluster: LocalCluster, words: unknown): Promise<stri
   return `fault ${number}: ${text}`
 }
 
-async function heal({ faults }: LocalCluster, words: readonly string[]): Promise<string> {
+async function heal({ faults, nodes }: LocalCluster, words: readonly string[]): Promise<string> {
   const numbers = words.map(Number)
   const missing = numbers.find((number) => !faults.list.some((each) => each.number === number))
   if (missing !== undefined) throw new FaultWordsError(`there is no fault ${words[numbers.indexOf(missing)]}; \`fault list\` shows them`)
   const count = await faults.heal(numbers)
+  const failed = (await Promise.all(nodes.map(report))).filter(({ stoppedBy }) => stoppedBy !== null).map(({ name }) => name)
+  if (failed.length > 0) return `healed, but a node whose disk has failed serves again only after \`cluster restart ${failed.join(" ")}\``
   if (count === 0) return "nothing was broken"
   return numbers.length === 0 ? "all is healed" : `fault ${numbers.join(", ")} is healed`
 }
@@ -260,10 +265,11 @@ function faultsOf({ faults, nodes }: LocalCluster): readonly FaultReport[] {
   return [...faults.list.map(({ number, words }) => ({ number, words })), ...paused]
 }
 
-function report(node: LocalNode): NodeReport {
+async function report(node: LocalNode): Promise<NodeReport> {
+  const stoppedBy = await failureOf(node)
   const { name, address, nativePort, state, isPaused, lastEnd } = node
   const end = lastEnd === null ? null : { code: lastEnd.code, signal: lastEnd.signal, atMs: lastEnd.atMs, wasAsked: lastEnd.wasAsked }
-  return { name, address, nativePort, state, isPaused, pid: node.process?.pid ?? null, lastEnd: end }
+  return { name, address, nativePort, state, isPaused, stoppedBy, pid: node.process?.pid ?? null, lastEnd: end }
 }
 
 function bears(request: IncomingMessage, token: string): boolean {

@@ -6,7 +6,7 @@ import { watchText } from "./watch-command.ts"
 function node(name: string, up: readonly string[], requests: number): WatchedNode {
   return {
     name, address: "127.0.0.1", nativePort: 9042, admin: "", state: "running",
-    figures: { requests, clients: 1, viewUpdates: 7, hintBytes: 25_000, up, sent: {}, levels: levelsOf(3, up.length) },
+    figures: { stoppedBy: null, requests, clients: 1, viewUpdates: 7, hintBytes: 25_000, up, sent: {}, levels: levelsOf(3, up.length) },
   }
 }
 

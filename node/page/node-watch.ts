@@ -9,6 +9,8 @@ import { columnNode, expressionCql } from "../../cql/views/expression-tree.ts"
 import { overBase } from "../../cql/views/view-source.ts"
 
 export interface NodeWatch {
+  /** The failure of its disk since which it serves nobody. */
+  readonly stoppedBy: string | null
   /** Statements since the start, as this node was asked for them by clients. */
   readonly requests: number
   readonly clients: number
@@ -22,13 +24,14 @@ export interface NodeWatch {
   readonly ring: readonly (readonly [number, string])[]
 }
 
-export function watchNode({ metadata, heartbeats, executor, protocol, views, hints, network }: NodeParts): NodeWatch {
+export function watchNode({ metadata, heartbeats, executor, protocol, views, hints, network, failures }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const places = new Map(nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]))
   const { preparedExecuted, regularExecuted } = executor.figures
   const links: readonly LinkFigures[] = network.linkFigures?.() ?? []
   return {
     requests: preparedExecuted + regularExecuted, clients: protocol.connectionCount, viewUpdates: views.pending,
+    stoppedBy: failures.stoppedBy,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => places.get(node) as string),
     sent: Object.fromEntries(links.map(({ node, outgoing }) => [places.get(node) ?? "", outgoing.sentCount])),

@@ -14,7 +14,7 @@ const STEERING = { pause: "stop a job where it is", resume: "let a paused job go
 interface Place {
   readonly data: string
   readonly host?: string
-  readonly port: string
+  readonly port?: string
 }
 
 interface Progress {
@@ -38,7 +38,7 @@ function viewCommand(): Command {
     .description("verify and repair materialized views, and steer their jobs")
     .option("--data <directory>", "where a local cluster keeps its data", DEFAULT_DATA)
     .option("--host <host>", "admin address of any node, in place of a local cluster; may end with :PORT")
-    .option("--port <port>", "admin port of that node", String(DEFAULTS.adminPort))
+    .option("--port <port>", `admin port of that node, or of one at 127.0.0.1 (default: ${DEFAULTS.adminPort})`)
     .configureHelp({ showGlobalOptions: true })
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.trouble))
   let target: Target | undefined
@@ -68,8 +68,8 @@ function viewCommand(): Command {
 }
 
 async function targetOf({ data, host, port }: Place): Promise<Target> {
-  if (host !== undefined) {
-    const [, name = host, own = port] = /^([^:]+):(\d+)$/.exec(host) ?? []
+  if (host !== undefined || port !== undefined) {
+    const [, name = host ?? "127.0.0.1", own = port ?? String(DEFAULTS.adminPort)] = /^([^:]+):(\d+)$/.exec(host ?? "") ?? []
     return { host: name, port: own }
   }
   const { nodes } = (await askCluster(data, "GET", "/watch")) as unknown as ClusterWatch

@@ -10,6 +10,8 @@ export const DISK_FAULT_KINDS = ["write", "sync", "read"] as const
 export type DiskFaultKind = (typeof DISK_FAULT_KINDS)[number]
 
 const WANTS_ROOM: ReadonlySet<string | null> = new Set(["ENOSPC", "EDQUOT"])
+/** So long at most is an answer still held after its fault has been healed. */
+const LOOK_AGAIN_MS = 1000
 
 export interface DiskFault {
   readonly kind: DiskFaultKind
@@ -79,7 +81,7 @@ export class FaultyDisk implements Disk {
       read: (into, at, done) => {
         const fault = this.#fault("read", path)
         if (fault !== null) this.#later(0, () => done(fault, 0))
-        else file.read(into, at, this.#late(this.#delayMs("read", path), done))
+        else file.read(into, at, this.#late("read", path, done))
       },
       close: () => file.close(),
     }
@@ -124,10 +126,16 @@ export class FaultyDisk implements Disk {
   #sync(file: AppendFile | WriteFile, path: string, done: DiskDone): void {
     const fault = this.#fault("sync", path)
     if (fault !== null) this.#later(0, () => done(fault))
-    else file.sync(this.#late(this.#delayMs("sync", path), done))
+    else file.sync(this.#late("sync", path, done))
   }
 
-  #late<T extends readonly unknown[]>(delayMs: number, done: (...answer: T) => void): (...answer: T) => void {
-    return delayMs === 0 ? done : (...answer) => this.#later(delayMs, () => done(...answer))
+  #late<T extends readonly unknown[]>(kind: DiskFaultKind, path: string, done: (...answer: T) => void): (...answer: T) => void {
+    const hold = (leftMs: number, answer: T): void => this.#later(Math.min(leftMs, LOOK_AGAIN_MS), () => {
+      const restMs = Math.min(leftMs - LOOK_AGAIN_MS, this.#delayMs(kind, path))
+      if (restMs > 0) hold(restMs, answer)
+      else done(...answer)
+    })
+    const delayMs = this.#delayMs(kind, path)
+    return delayMs === 0 ? done : (...answer) => hold(delayMs, answer)
   }
 }

@@ -33,6 +33,23 @@ test.each([
   expect((await run(ONE_ROW + line)).failure).toMatchObject({ message: expect.stringContaining(message), step: { line: 5 } })
 })
 
+test("a write to the only replica times out while its disk hangs, and heal ends what the disk holds", async () => {
+  const write = "INSERT INTO ks.t (k) VALUES ('a')"
+  const text = `${ONE_ROW.replace("nodes=1", "nodes=1 sync=batch")}disk-slow node1 1h\n${write} => error\nheal\neventually ${write}`
+  expect((await run(text)).failure).toBeNull()
+})
+
+test.each([
+  ["--table ks.t", "TRUNCATE ks.t"], ["--table KS.T", "SELECT k FROM ks.t"], ["--statement alter", "ALTER TABLE ks.t ADD v int"],
+])("a rule for replies with %s meets %s", async (rule, statement) => {
+  expect((await run(`${ONE_ROW}reply ${rule} --error Overloaded\n${statement} => error overloaded`)).failure).toBeNull()
+})
+
+test("a user's check that answers false has failed", async () => {
+  const { failure } = await run(`cluster nodes=1\nload "${import.meta.dirname}/testdata/never-right.mjs"\ncheck`)
+  expect(failure?.message).toContain("check() returned false")
+})
+
 test("time lines show statements and faults, and values are no markup", async () => {
   const result = await run(`${ONE_ROW}reply --error Overloaded\nSELECT k FROM ks.t => error overloaded`)
   expect(textTimeLine(result.history)).toMatch(/== reply --error Overloaded\n.* node1 QUORUM SELECT k FROM ks.t => error overloaded/)
@@ -43,6 +60,7 @@ test.each([
   ["", "there is no step"], ["cluster nodes=0", "from 1 to 50"], ["heal\nkill node4", "line 2: expected one of"],
   ["load sets", "no `check` follows"], ["wait soon", "expected a time"], ["select 1", "unknown step"], ["drop all", "expected a share"],
   ["repeat many SELECT 1", "expected a count"], ["SELECT 1 =>", "expected an answer"], ["heal\ncluster nodes=2", "stands first"],
+  ["cluster constructor=1", "no knob is called"],
 ])("a mistake is told before anything runs: %j", (text, message) => {
   expect(() => parseScenario(text)).toThrow(message)
 })

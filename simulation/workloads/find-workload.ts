@@ -52,7 +52,9 @@ function adapted(name: string, user: UserWorkload): Workload {
     },
     reads: () => [],
     judge: () => ({ wrong: [], unfinished: [] }),
-    check: ({ client }) => user.check(client as Client),
+    async check({ client }) {
+      if ((await user.check(client as Client)) === false) throw new Error("check() returned false")
+    },
   }
   return workload
 }

@@ -1,0 +1,1 @@
+export const workload = () => ({ schema: [], step: async () => undefined, check: async () => false })
