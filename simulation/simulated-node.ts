@@ -89,6 +89,8 @@ export class SimulatedNode {
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
     const given = { ...config, storage, ...options.config }
+    // Hints and deadlines go by the mode of the log, too: a whole configuration must not put it back.
+    if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
     const ports = portsOf(process, given, options, lag)
     const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
     await startNode(parts)
@@ -129,7 +131,7 @@ function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: Metada
     appendFile: (path, options) => (/\/(metadata|identity)\.tmp$/.test(path) ? late(disk.appendFile(path, options)) : disk.appendFile(path, options)),
     writeFile: disk.writeFile.bind(disk), readFile: disk.readFile.bind(disk), exists: disk.exists.bind(disk), list: disk.list.bind(disk),
     makeDirectory: disk.makeDirectory.bind(disk), rename: disk.rename.bind(disk), link: disk.link.bind(disk), remove: disk.remove.bind(disk),
-    removeTree: disk.removeTree.bind(disk), syncDirectory: disk.syncDirectory.bind(disk), lock: disk.lock.bind(disk),
+    removeTree: disk.removeTree.bind(disk), syncDirectory: disk.syncDirectory.bind(disk), lock: disk.lock.bind(disk), freeBytes: disk.freeBytes.bind(disk),
   }
 }
 
