@@ -11,6 +11,7 @@ import type { ScriptHost } from "../../cql/scripts/script-host.ts"
 import { InvalidRequestError, type WriteType } from "../../cql/errors.ts"
 import { withoutPasswords } from "../../cql/language/redaction.ts"
 import type { BatchPlan, CasRequest, DescribePlan, DirectSelect, EncodeContext, Plan, Prepared, PriorRows, ReadPlan, RolePlan, WritePlan } from "../../cql/plan.ts"
+import { ownValues } from "../../cql/own-values.ts"
 import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { type ConditionalEntry, bindConditionalBatch } from "../../cql/writes/cas-plan.ts"
@@ -35,7 +36,7 @@ import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
 import { checkBatchTables } from "../../cql/writes/batch.ts"
 import { isCounterTable } from "../../data/counters.ts"
-import { ownOptions, ownValues, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
+import { ownOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
 import { rangeOwnership } from "../cluster/range-ownership.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
 import { OPERATION, RequestLatencies } from "../requests/request-latencies.ts"
@@ -367,7 +368,10 @@ export class StatementExecutor implements Executor {
   }
 
   /** A conditional update; only its own errors reject. */
-  async #conditional(request: CasRequest, { serialConsistency, consistency, ...options }: QueryOptions, reply: Reply): Promise<void> {
+  async #conditional(request: CasRequest, options: QueryOptions, reply: Reply): Promise<void> {
+    // The options are gone after the first wait.
+    const { serialConsistency, consistency } = options
+    const nowSeconds = this.#nowSeconds(options)
     validateForCas(serialConsistency)
     validateForCasCommit(consistency)
     const { clock, coordinator } = this.#deps
@@ -376,7 +380,7 @@ export class StatementExecutor implements Executor {
     const begunMs = clock.monotonicMs()
     const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
     const guarded = this.#guardrails?.conditional(request, reply) ?? request
-    const applied = await coordinator.conditionalUpdate(guarded, serialConsistency, consistency, this.#nowSeconds({ serialConsistency, consistency, ...options }))
+    const applied = await coordinator.conditionalUpdate(guarded, serialConsistency, consistency, nowSeconds)
     this.latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
     const { metadata, count, rows } = request.result(applied, hidesMasked)
     reply.rows(metadata, false, false, null, count, rows)

@@ -4,11 +4,12 @@
 //    Plain writes do not.
 // 2. What is refused as invalid may be valid by now: a table that another node has just made. The newest schema decides.
 import { InvalidRequestError } from "../../cql/errors.ts"
+import { ownValues } from "../../cql/own-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isPromise } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
-import { ownOptions, ownValues } from "./prior-reads.ts"
+import { ownOptions } from "./prior-reads.ts"
 
 export interface Executor extends RequestHandler {
   /** Returns what the monotonic clock says. */

@@ -6,8 +6,9 @@
 // What is written belongs to the metadata epoch at which the reads began: a TRUNCATE since then makes it void. One that came
 // during the reads makes them worthless: they are done again.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
+import { ownValues } from "../../cql/own-values.ts"
 import type { PriorRows } from "../../cql/plan.ts"
-import type { BoundValues, QueryOptions } from "../../cql/request.ts"
+import type { QueryOptions } from "../../cql/request.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Epoch } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -46,23 +47,6 @@ export async function runPriorReads(
     const snapshot = metadata.current()
     if (reads.every(({ command }) => snapshot.truncationEpoch(command.table.id) <= epoch)) return { prior, readAt: epoch }
   }
-}
-
-/** The values as they are now: those of a request go away with its frame. */
-export function ownValues({ buffer, count, offsets, lengths, names }: BoundValues): BoundValues {
-  // The buffer may hold many requests: only what is between the first value and the last is copied.
-  // The length before the first belongs to it: rows take values with their lengths (cql/writes/simple-write.ts).
-  let from = buffer.length
-  let to = 0
-  for (let index = 0; index < count; index++) {
-    const length = lengths[index] as number
-    if (length < 0) continue
-    const offset = offsets[index] as number
-    from = Math.min(from, Math.max(0, offset - 4))
-    to = Math.max(to, offset + length)
-  }
-  const own = offsets.slice(0, count).map((offset, index) => ((lengths[index] as number) < 0 ? 0 : offset - from))
-  return { buffer: Buffer.from(buffer.subarray(from, to)), count, offsets: own, lengths: lengths.slice(0, count), names: names === null ? null : [...names] }
 }
 
 export function ownOptions(options: QueryOptions): QueryOptions {

@@ -22,7 +22,7 @@ export function boundKeys(restrictions: readonly KeyRestriction[], token: TokenR
   for (const restriction of restrictions) {
     const options = keyOptions(restriction, values)
     checkProduct(tuples.length, options.length, "partition key")
-    tuples = tuples.flatMap((tuple) => options.map((option) => [...tuple, option]))
+    tuples = combinations(tuples, options, (tuple, option) => [...tuple, option])
   }
   const keys = tuples.map((tuple) => checkedKey(namedPartition(forms, tuple)))
   if (token === null) return keys
@@ -30,6 +30,13 @@ export function boundKeys(restrictions: readonly KeyRestriction[], token: TokenR
     const { high, low } = tokenOf(key)
     return rangeContains(token, high, low)
   })
+}
+
+/** Each head with each tail. By loops: `flatMap` took a twentieth of a conditional update on one node. */
+function combinations<Head, Tail>(heads: readonly Head[], tails: readonly Tail[], join: (head: Head, tail: Tail) => Head): Head[] {
+  const all: Head[] = []
+  for (const head of heads) for (const tail of tails) all.push(join(head, tail))
+  return all
 }
 
 /** Several INs are read as every combination of their values, all worked out at once: a few short lists would take all memory. */
@@ -107,7 +114,7 @@ export function boundSlices(table: TableSchema, restrictions: readonly KeyRestri
     } else {
       const tuples = restriction.kind === "eq" ? [restriction.tuple(values)] : restriction.tuples(values)
       checkProduct(prefixes.length, tuples.length, "clustering key")
-      prefixes = prefixes.flatMap((prefix) => tuples.map((tuple) => [...prefix, ...tuple]))
+      prefixes = combinations(prefixes, tuples, (prefix, tuple) => [...prefix, ...tuple])
     }
   }
   return normalizeSlices(table, slices ?? prefixes.map(prefixSlice)).map(toClusteringSlice)

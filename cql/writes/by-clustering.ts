@@ -23,6 +23,11 @@ export class ByClustering<Thing> {
   /** Cheap when they come in order. */
   set(clustering: Uint8Array, thing: Thing): void {
     const at = this.#firstFrom(clustering)
+    if (at === this.#things.length) {
+      this.#clusterings.push(clustering)
+      this.#things.push(thing)
+      return
+    }
     const isKnown = this.#isAt(at, clustering)
     this.#clusterings.splice(at, isKnown ? 1 : 0, clustering)
     this.#things.splice(at, isKnown ? 1 : 0, thing)

@@ -15,7 +15,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
-import type { ColumnSpecification, ResultMetadata } from "../metadata.ts"
+import type { ResultMetadata } from "../metadata.ts"
 import type { CasRequest, EncodeContext, PriorRead } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
 import { type ColumnCondition, type Conditions, onlyStaticConditions } from "./cas-conditions.ts"
@@ -42,6 +42,10 @@ interface RowConditions {
   readonly kind: Conditions["kind"]
   readonly tests: RowTest[]
 }
+
+/** The value of `[applied]`, with its size. */
+const APPLIED = Buffer.from([0, 0, 0, 1, 1])
+const NOT_APPLIED = Buffer.from([0, 0, 0, 1, 0])
 
 export class BoundCas implements CasRequest {
   readonly table: TableSchema
@@ -97,6 +101,8 @@ export class BoundCas implements CasRequest {
   }
 
   encode(context: EncodeContext): number {
+    const { plan: { definition: { simple } }, values: first } = this.#members[0] as CasMember
+    if (this.#members.length === 1 && simple?.isComplete(first) === true) return simple.encode(first, context)
     const writer = new MutationWriter(256)
     const listPaths = new BallotPaths(toNumber(context.timestampHigh, context.timestampLow))
     let count = 0
@@ -109,21 +115,17 @@ export class BoundCas implements CasRequest {
   }
 
   result(applied: boolean, hidesMasked = false): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
-    const { keyspace, name } = this.table
-    const flag: ColumnSpecification = { keyspace, table: name, name: "[applied]", type: nativeType("boolean") }
-    const out = new ByteWriter(256)
+    const flag = flagMetadata(this.table)
     const shown = applied ? [] : this.#shownRows()
-    if (shown.length === 0) {
-      writeValue(out, Buffer.from([applied ? 1 : 0]))
-      return { metadata: resultMetadata([flag]), count: 1, rows: out.view() }
-    }
+    if (shown.length === 0) return { metadata: flag, count: 1, rows: applied ? APPLIED : NOT_APPLIED }
+    const out = new ByteWriter(256)
     const columns = this.#shownColumns()
     const key = partitionKeyValues(this.table, this.key)
     for (const row of shown) {
-      writeValue(out, Buffer.from([0]))
+      out.bytes(NOT_APPLIED)
       for (const column of columns) writeValue(out, hidesMasked && column.mask !== undefined ? null : this.#valueOf(column, key, row))
     }
-    return { metadata: resultMetadata([flag, ...columns.map((column) => columnReceiver(this.table, column))]), count: shown.length, rows: out.view() }
+    return { metadata: resultMetadata([...flag.columns, ...columns.map((column) => columnReceiver(this.table, column))]), count: shown.length, rows: out.view() }
   }
 
   #keyOf({ plan, values }: CasMember): Buffer {
@@ -232,6 +234,18 @@ export class BoundCas implements CasRequest {
         return row !== null && this.#isRead(column) ? row.value(column) : null
     }
   }
+}
+
+/** Hashing and encoding it for each answer took a twentieth of an update on one node. */
+const flags = new WeakMap<TableSchema, ResultMetadata>()
+
+/** Of a result that has only `[applied]`. */
+function flagMetadata(table: TableSchema): ResultMetadata {
+  const known = flags.get(table)
+  if (known !== undefined) return known
+  const metadata = resultMetadata([{ keyspace: table.keyspace, table: table.name, name: "[applied]", type: nativeType("boolean") }])
+  flags.set(table, metadata)
+  return metadata
 }
 
 function holds(conditions: RowConditions, row: ExistingRow | null): boolean {

@@ -65,7 +65,10 @@ export class ExistingRows implements RowSink {
 
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    for (const written of [row.marker, row.deletion, ...row.complexDeletions.map(({ deletion }) => deletion), ...row.cells]) this.#saw(written)
+    this.#saw(row.marker)
+    this.#saw(row.deletion)
+    for (const { deletion } of row.complexDeletions) this.#saw(deletion)
+    for (const cell of row.cells) this.#saw(cell)
     if (!live) return true
     const existing = new ExistingRow(row, this.#nowSeconds)
     if (row.isStatic) this.statics = existing

@@ -37,7 +37,7 @@ export function compileInsert(statement: InsertStatement, compileContext: Compil
   const attributes = new WriteAttributes(statement.using, table, context)
   const conditions: Conditions | null = statement.ifNotExists ? { kind: "notExists" } : null
   if (conditions !== null) checkConditional(table, attributes.hasTimestamp)
-  const simple = attributes.areDefaults && conditions === null ? SimpleWrite.of(table, target, operations, insertMarksRows(table)) : null
+  const simple = attributes.areDefaults ? SimpleWrite.of(table, target, operations, insertMarksRows(table)) : null
   return new ModificationPlan({ table, target, attributes, operations, marksRows: insertMarksRows(table), deletes: false, simple, conditions }, compileContext.variables)
 }
 

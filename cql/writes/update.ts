@@ -23,7 +23,7 @@ export function compileUpdate(statement: UpdateStatement, compileContext: Compil
   const target = compileWriteWhere(table, statement.where, "UPDATE", context)
   const conditions = compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
   checkClustering(table, target, operations, conditions)
-  const simple = attributes.areDefaults && conditions === null ? SimpleWrite.of(table, target, operations, false) : null
+  const simple = attributes.areDefaults ? SimpleWrite.of(table, target, operations, false) : null
   return new ModificationPlan({ table, target, attributes, operations, marksRows: false, deletes: false, simple, conditions }, compileContext.variables)
 }
 

@@ -13,6 +13,7 @@ import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../data/ro
 import type { TableSchema } from "../../data/schema.ts"
 import type { EncodeContext, PriorRead, PriorRows, WritePlan } from "../plan.ts"
 import type { ColumnSpecification } from "../metadata.ts"
+import { ownValues } from "../own-values.ts"
 import type { BoundValues } from "../request.ts"
 import { emptyClustering, neverEmptyClustering } from "../schema/compact.ts"
 import { orderValues } from "../statements/bind-variables.ts"
@@ -103,8 +104,7 @@ export class ModificationPlan implements WritePlan {
 
   /** A copy of the values, in the order of the markers: they outlive the request's frame. */
   ownValues(values: BoundValues): BoundValues {
-    const { buffer, count, offsets, lengths } = orderValues(values, this.#variables)
-    return { buffer: Buffer.from(buffer), count, offsets: offsets.slice(0, count), lengths: lengths.slice(0, count), names: null }
+    return ownValues(orderValues(values, this.#variables))
   }
 
   encode(values: BoundValues, context: EncodeContext, prior?: PriorRows): number {

@@ -10,11 +10,12 @@ import {
   type Consistency, type WriteType,
 } from "../../cql/errors.ts"
 import type { Plan, Prepared } from "../../cql/plan.ts"
+import { ownValues } from "../../cql/own-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { ownOptions, ownValues } from "../../coordinator/statements/prior-reads.ts"
+import { ownOptions } from "../../coordinator/statements/prior-reads.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
 /** The names that drivers give them. */
