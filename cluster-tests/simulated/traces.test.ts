@@ -117,8 +117,17 @@ test("conditional updates, logged batches, counters led elsewhere and views", as
   ]))
   for (const node of [2, 3]) {
     expect(conditional.byNode.get(node)).toEqual(expect.arrayContaining([
-      received("PAXOS_PREPARE_REQ", 1), expect.stringMatching(/^Promising ballot /), received("PAXOS_PROPOSE_REQ", 1), expect.stringMatching(/^Accepting proposal /),
+      received("PAXOS_PREPARE_REQ", 1), expect.stringMatching(/^Promising ballot /), expect.stringMatching(/^Accepting proposal /),
       received("MUTATION_REQ", 1), "Creating materialized view mutations from base table replica",
+    ]))
+  }
+  // Too large a row for an offer: a whole round.
+  await session.traced(1, "CREATE TABLE app.large (k int PRIMARY KEY, v text)")
+  await session.traced(1, `INSERT INTO app.large (k, v) VALUES (1, '${"v".repeat(70_000)}')`, { consistency: CONSISTENCY.all })
+  const whole = await session.traced(1, "DELETE FROM app.large WHERE k = 1 IF EXISTS")
+  for (const node of [2, 3]) {
+    expect(whole.byNode.get(node)).toEqual(expect.arrayContaining([
+      received("PAXOS_PREPARE_REQ", 1), expect.stringMatching(/^Promising ballot /), received("PAXOS_PROPOSE_REQ", 1), expect.stringMatching(/^Accepting proposal /),
     ]))
   }
   const batch = await session.traced(2, "BEGIN BATCH INSERT INTO app.t (k, c, v) VALUES (1, 1, 1); INSERT INTO app.t (k, c, v) VALUES (2, 1, 1); APPLY BATCH")

@@ -6,6 +6,8 @@
 // 2. Propose: accepted unless something later was promised.
 // 3. Commit: what a quorum accepted, remembered so that replicas that missed it can be told. Nothing is asked here: the commit
 //    is a mutation that changes the state's row (paxos-table.ts).
+// 4. Offer: prepare and propose in one step (offer-round.ts). Only the step that promises its ballot may accept it, so that an
+//    offer that was declined once is declined for good.
 import { type Ballot, equalBallots, isAfter } from "./ballot.ts"
 import { type Lineage, lineageAfter } from "./lineage.ts"
 
@@ -16,6 +18,15 @@ export interface Proposal {
   /** A mutation of the partition; empty: nothing changes. */
   readonly update: Buffer
   readonly lineage: Lineage
+}
+
+/** A proposal that is worked out from what one replica alone knows. */
+export interface Offer {
+  readonly proposal: Proposal
+  /** Of the last commit there. Nothing is unfinished there. */
+  readonly committed: Ballot | null
+  /** Of the rows that were read there. */
+  readonly digest: Buffer
 }
 
 export interface AcceptorState {
@@ -50,6 +61,11 @@ export function proposalAfter(committed: Proposal | null, ballot: Ballot, epoch:
   return { ballot, epoch, update, lineage: update.length === 0 ? [] : lineageAfter(ballot.micros, committed?.lineage ?? null) }
 }
 
+/** An update is accepted that may be decided, and is not known to be committed. */
+export function isUnfinished({ accepted, committed }: Pick<AcceptorState, "accepted" | "committed">): boolean {
+  return accepted !== null && accepted.update.length > 0 && isAfter(accepted.ballot, committed?.ballot ?? null)
+}
+
 /** `state` is the same object when nothing is to be kept. */
 export function prepare(state: AcceptorState, ballot: Ballot): { readonly state: AcceptorState; readonly answer: PrepareAnswer } {
   const { promised, accepted, committed } = state
@@ -67,4 +83,16 @@ export function propose(state: AcceptorState, proposal: Proposal): { readonly st
   // "Never accepted" lets the proposer try anew. It is said only when nothing later could hide that it was.
   if (!fits) return { state, answer: { accepted: false, superseded: !isAfter(ballot, settled), ballot: promised } }
   return { state: { ...state, promised: ballot, accepted: proposal, settled: ballot }, answer: { accepted: true, superseded: false, ballot } }
+}
+
+/** `digest`: of this replica's rows, read after `state` was; null: they were not. */
+export function consider(state: AcceptorState, offer: Offer, digest: Buffer | null): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
+  const { promised, settled, committed } = state
+  const { ballot } = offer.proposal
+  if (!isAfter(ballot, promised)) {
+    const accepted = settled !== null && equalBallots(settled, ballot)
+    return { state, answer: { accepted, superseded: settled !== null && isAfter(settled, ballot), ballot: promised } }
+  }
+  const knowsTheSame = !isUnfinished(state) && committed?.ballot.micros === offer.committed?.micros && digest?.equals(offer.digest) === true
+  return knowsTheSame ? propose(state, offer.proposal) : { state: { ...state, promised: ballot }, answer: { accepted: false, superseded: false, ballot } }
 }

@@ -5,10 +5,10 @@
 // write timestamp, and no other decided value of the partition has the same.
 //
 // Stored and shown as time UUIDs: the time in steps of 100 ns, the node as the last six bytes.
-import { type ByteReader, type ByteWriter, readUint16, readUint32, writeInt32, writeUint16 } from "../../data/bytes.ts"
+import { type ByteReader, ByteWriter, readUint16, readUint32 } from "../../data/bytes.ts"
 import { highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 
 export interface Ballot {
   /** Since 1970, below 2^53. */
@@ -47,16 +47,21 @@ export function readBallot(reader: ByteReader): Ballot {
   return { micros: toNumber(high, low), node: reader.uint32("ballot's node") }
 }
 
-export function ballotUuid({ micros, node }: Ballot): Buffer {
+export function ballotUuid(ballot: Ballot): Buffer {
+  const out = new ByteWriter(16)
+  writeBallotUuid(ballot, out)
+  return out.buffer
+}
+
+export function writeBallotUuid({ micros, node }: Ballot, out: ByteWriter): void {
   const low = lowOf(micros) * 10 + UNIX_STEPS_LOW
   const high = highOf(micros) * 10 + UNIX_STEPS_HIGH + Math.floor(low / HALF)
-  const bytes = Buffer.allocUnsafe(16)
-  writeInt32(bytes, 0, low >>> 0)
-  writeUint16(bytes, 4, high)
-  writeUint16(bytes, 6, ((high >>> 16) & 0x0fff) | 0x1000)
-  writeUint16(bytes, 8, 0x8000)
-  bytes.writeUIntBE(node, 10, 6)
-  return bytes
+  out.uint32(low >>> 0)
+  out.uint16(high)
+  out.uint16(((high >>> 16) & 0x0fff) | 0x1000)
+  out.uint16(0x8000)
+  out.uint16(highOf(node))
+  out.uint32(lowOf(node))
 }
 
 /** As traces show it. */
@@ -64,8 +69,8 @@ export function ballotText(ballot: Ballot): string {
   return formatUuid(ballotUuid(ballot))
 }
 
-export function ballotOfUuid(bytes: Buffer): Ballot {
-  const high = (readUint16(bytes, 6) & 0x0fff) * 0x10000 + readUint16(bytes, 4) - UNIX_STEPS_HIGH
-  const rest = (high % 10) * HALF + readUint32(bytes, 0) - UNIX_STEPS_LOW
-  return { micros: Math.trunc(high / 10) * HALF + Math.floor(rest / 10), node: bytes.readUIntBE(10, 6) }
+export function ballotOfUuid(bytes: Buffer, at = 0): Ballot {
+  const high = (readUint16(bytes, at + 6) & 0x0fff) * 0x10000 + readUint16(bytes, at + 4) - UNIX_STEPS_HIGH
+  const rest = (high % 10) * HALF + readUint32(bytes, at) - UNIX_STEPS_LOW
+  return { micros: Math.trunc(high / 10) * HALF + Math.floor(rest / 10), node: readUint16(bytes, at + 10) * HALF + readUint32(bytes, at + 12) }
 }

@@ -2,7 +2,7 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { ByteReader, ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { readAccept, readContent, readHead, readPromise, writeAccept, writeContent, writeHead, writePromise } from "./paxos-codec.ts"
+import { readAccept, readContent, readHead, readOffer, readPromise, writeAccept, writeContent, writeHead, writeOffer, writePromise } from "./paxos-codec.ts"
 
 const ballot = fc.record({ micros: fc.integer({ min: 0, max: 2 ** 52 }), node: fc.integer({ min: 0, max: 0xffffffff }) })
 const bytes = fc.uint8Array({ maxLength: 50 }).map((array) => Buffer.from(array))
@@ -25,6 +25,8 @@ test("every message is read as it was written, and never when it is cut", () => 
     const head = { requiredEpoch, table, ballot: given.ballot, key }
     expect(roundTrip((out) => writeHead(head, out), readHead)).toEqual(head)
     expect(roundTrip((out) => writeContent(given, out), (reader) => readContent(given.ballot, reader))).toEqual(given)
+    const offer = { proposal: given, committed: table % 2 === 0 ? null : { micros: table, node: 1 }, digest: Buffer.alloc(16, table) }
+    expect(roundTrip((out) => writeOffer(offer, out), (reader) => readOffer(given.ballot, reader))).toEqual(offer)
   }), { numRuns: 30 })
   const maybe = fc.option(proposal, { nil: null })
   fc.assert(fc.property(fc.boolean(), fc.option(ballot, { nil: null }), maybe, maybe, (yes, latest, accepted, committed) => {

@@ -1,6 +1,6 @@
 // Payloads of the Paxos verbs. Big-endian.
 //
-//   paxosPrepare   u32 requiredEpoch, u32 table, ballot, u16 keySize, key
+//   paxosPrepare   u32 requiredEpoch, u32 table, ballot, u16 keySize, key, [offer, read command (reads/read-command-codec.ts)]
 //   paxosPropose   u32 requiredEpoch, u32 table, ballot, u16 keySize, key, content
 //   paxosPromise   u8 promised, ballot?, proposal? (accepted), proposal? (committed)
 //   paxosAccept    u8 outcome (0 refused, 1 accepted, 2 refused, but perhaps accepted before), ballot?
@@ -9,15 +9,19 @@
 //   ballot         i64 microseconds, u32 node
 //   proposal       ballot, content
 //   content        u32 epoch, u32 updateSize, update, u8 names, lineage (lineage.ts)
+//   offer          content, ballot? (of the last commit), 16 bytes digest
 //   x?             u8 1 and x, or u8 0
 //
-// Versions: the transport's handshake fixes them. 1: this one.
+// Versions: the transport's handshake fixes them. 1: this one. An offer is answered with paxosAccept; by releases that know
+// none, and read no further than the key, with paxosPromise.
 // What is bad about it: an answer carries the last commit's whole mutation even when nobody needs it.
-import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
-import { Buffer } from "../../runtime/pure.ts"
-import type { PrepareAnswer, Proposal, ProposeAnswer } from "./acceptor.ts"
+import { type ByteReader, type ByteWriter, copyOf } from "../../data/bytes.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { Offer, PrepareAnswer, Proposal, ProposeAnswer } from "./acceptor.ts"
 import { type Ballot, readBallot, writeBallot } from "./ballot.ts"
 import { readLineage, writeLineage } from "./lineage.ts"
+
+const DIGEST_BYTES = 16
 
 export interface PaxosHead {
   readonly requiredEpoch: number
@@ -39,7 +43,7 @@ export function readHead(reader: ByteReader): PaxosHead {
   const requiredEpoch = reader.uint32("required epoch")
   const table = reader.uint32("table id")
   const ballot = readBallot(reader)
-  return { requiredEpoch, table, ballot, key: Buffer.from(reader.bytes(reader.uint16("key size"), "key")) }
+  return { requiredEpoch, table, ballot, key: readCopy(reader, reader.uint16("key size"), "key") }
 }
 
 export function writeContent(proposal: Proposal, out: ByteWriter): void {
@@ -52,8 +56,23 @@ export function writeContent(proposal: Proposal, out: ByteWriter): void {
 
 export function readContent(ballot: Ballot, reader: ByteReader): Proposal {
   const epoch = reader.uint32("epoch")
-  const update = Buffer.from(reader.bytes(reader.uint32("update size"), "update"))
+  const update = readCopy(reader, reader.uint32("update size"), "update")
   return { ballot, epoch, update, lineage: readLineage(reader, reader.uint8("names")) }
+}
+
+export function writeOffer({ proposal, committed, digest }: Offer, out: ByteWriter): void {
+  writeContent(proposal, out)
+  writeOptional(committed, writeBallot, out)
+  out.bytes(digest)
+}
+
+export function readOffer(ballot: Ballot, reader: ByteReader): Offer {
+  return { proposal: readContent(ballot, reader), committed: readOptional(reader, readBallot), digest: readCopy(reader, DIGEST_BYTES, "digest") }
+}
+
+function readCopy(reader: ByteReader, size: number, what: string): Buffer {
+  reader.skip(size, what)
+  return copyOf(reader.buffer, reader.at - size, reader.at)
 }
 
 function writeOptional<T>(value: T | null, write: (value: T, out: ByteWriter) => void, out: ByteWriter): void {

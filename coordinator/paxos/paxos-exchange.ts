@@ -2,29 +2,35 @@
 //
 // Who has not answered is asked again now and then: acceptors give the same answer to the same question. All of it has one
 // number, so that the answer to the first asking counts however late it comes: a link may be slower than the pause between two.
+import type { Message } from "../requests/messages.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
-import type { Effect, ProposerRound } from "./proposer-round.ts"
 
 const ASK_AGAIN_MS = 250
 
-export interface PaxosQuestion {
-  /** Asks one node, and waits for `patienceMs`. This one is asked once: its answer cannot be lost. */
-  ask(node: number, requestId: number, patienceMs: number): void
-  /** Takes the answer of a node: the payload from `at`. */
-  take(from: number, bytes: Buffer, at: number): Effect | null
+export interface AskedRound<Effect> {
+  readonly waiting: readonly number[]
+  /** Nobody is asked again: time is up then. */
+  readonly isDeclined?: boolean
+  expire(): Effect
 }
 
-export class PaxosExchange implements InFlight {
+export interface PaxosQuestion<Effect> {
+  /** Asks one node, and waits for `patienceMs`. This one is asked once: its answer cannot be lost. */
+  ask(node: number, requestId: number, patienceMs: number): void
+  take(answer: Message): Effect | null
+}
+
+export class PaxosExchange<Effect> implements InFlight {
   requestId = 0
-  readonly round: ProposerRound
-  readonly question: PaxosQuestion
+  readonly round: AskedRound<Effect>
+  readonly question: PaxosQuestion<Effect>
   readonly #self: number
   readonly #requests: RequestTable
   readonly #resolve: (effect: Effect) => void
   readonly #reminder: InFlight
   #patienceMs = 0
 
-  constructor(round: ProposerRound, question: PaxosQuestion, self: number, requests: RequestTable, resolve: (effect: Effect) => void) {
+  constructor(round: AskedRound<Effect>, question: PaxosQuestion<Effect>, self: number, requests: RequestTable, resolve: (effect: Effect) => void) {
     this.round = round
     this.question = question
     this.#self = self
@@ -54,6 +60,10 @@ export class PaxosExchange implements InFlight {
   }
 
   #askAgain(): void {
+    if (this.round.isDeclined === true) {
+      this.finish(this.round.expire())
+      return
+    }
     this.#patienceMs = Math.max(this.#patienceMs - ASK_AGAIN_MS, 1)
     this.#requests.add(this.#reminder, ASK_AGAIN_MS)
     for (const node of this.round.waiting) if (node !== this.#self) this.question.ask(node, this.requestId, this.#patienceMs)

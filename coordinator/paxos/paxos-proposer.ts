@@ -7,6 +7,8 @@
 // 4. Once a quorum has accepted, commit: an ordinary write (with hints, read repair and views) of the update together with
 //    the note that it is committed.
 //
+// Where this node and one more are a majority, 1 to 3 are first tried in one round trip (offer-round.ts).
+//
 // Updates of one partition through one node queue up. Proposers of different nodes that get in each other's way wait for a
 // random while and start again, until the contention timeout. Who has proposed something whose fate is not known finds out first
 // (own-proposals.ts). So a client is told
@@ -25,74 +27,62 @@ import {
   CONSISTENCY, CasWriteUnknownError, type Consistency, ReadTimeoutError, RequestError, UnavailableError, WriteTimeoutError, casTimeout,
 } from "../../cql/errors.ts"
 import type { CasRequest } from "../../cql/plan.ts"
-import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
-import { Buffer, assert } from "../../runtime/pure.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import { onceCaughtUp } from "../requests/catch-up.ts"
-import type { Completion, Coordinator } from "../requests/coordinator.ts"
+import type { Coordinator } from "../requests/coordinator.ts"
 import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, failureCodeOf, reportUnexpected } from "../requests/failure.ts"
-import { type Message, VERB } from "../requests/messages.ts"
+import { reportUnexpected } from "../requests/failure.ts"
+import { VERB } from "../requests/messages.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
-import { tableEpoch } from "../requests/mutation-tables.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
 import type { Trace } from "../requests/trace.ts"
-import { ResponseWriter, replayResponse } from "../reads/read-response.ts"
+import { ResponseWriter, digestResponse, replayResponse } from "../reads/read-response.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import { checkDerivedKeys } from "../views/key-limits.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
-import { type Proposal, proposalAfter } from "./acceptor.ts"
-import { type Ballot, ballotText, isAfter } from "./ballot.ts"
-import { readAccept, readPromise, writeContent, writeHead } from "./paxos-codec.ts"
+import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
+import type { Attempt, Wish } from "./attempt.ts"
+import { type Ballot, ballotText, equalBallots } from "./ballot.ts"
+import { readOfferedRows } from "./offered-rows.ts"
 import { OwnProposals } from "./own-proposals.ts"
-import { PaxosExchange, type PaxosQuestion } from "./paxos-exchange.ts"
+import { PaxosQuestions } from "./paxos-questions.ts"
 import type { PaxosReplica } from "./paxos-replica.ts"
 import { commitMutation } from "./paxos-table.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
-import { untilDurable } from "./until-durable.ts"
-import { isAlone, ownedSince, participantsOf, placementOf } from "./voters.ts"
+import { isAlone, mayOffer, ownedSince, participantsOf, placementOf, quorumOf } from "./voters.ts"
+import { andThen, completed, untilDurable, within } from "./waits.ts"
 
 const MAX_BACKOFF_MS = 100
+/** An offer needs this node's disk. When that takes longer, the others may decide without it. */
+const OWN_DISK_MS = 250
+const NO_UPDATE = Buffer.alloc(0)
 
 /** How a round may end. */
 type LastEffect = Extract<Effect, { readonly kind: "finished" | "decided" | "contended" | "uncertain" }> | Outrun
 
-/** What the update is to replace has a later time than the ballot: a plain write came through a node whose clock is ahead. */
+/** What the update is to replace has a later time than the ballot: it came through a node whose clock is ahead. */
 interface Outrun {
   readonly kind: "outrun"
   readonly newest: Ballot
 }
 
+const NOT_OFFERED: LastEffect = { kind: "contended", newest: null }
+
 interface Decided {
   readonly proposal: Proposal
-  readonly isCommitted: boolean
-}
-
-/** One conditional update or serial read on its way. */
-interface Attempt {
-  readonly table: TableSchema
-  readonly key: Buffer
-  readonly serial: Consistency
-  /** Of the commit; null: a read. */
-  readonly commit: Consistency | null
-  /** What to propose once the round is ready; called once a round. A ballot: the update would be lost, unless the next one is later. */
-  decide(ballot: Ballot): Promise<Buffer | Ballot>
-  /** Proposed, but decided or not: finding out comes first. */
-  readonly own: OwnProposals
-  newest: Ballot | null
-  contentions: number
-  required: number
-  /** No round begins later. */
-  untilMs: number
-  readonly trace: Trace | null
+  /** This node has decided and committed it by itself; its disk may not have it yet. */
+  readonly isAlone: boolean
+  /** Null: none is under way. */
+  readonly commit: Promise<void> | null
 }
 
 export class PaxosProposer {
@@ -103,6 +93,7 @@ export class PaxosProposer {
   readonly #coordinator: Coordinator
   readonly #replica: PaxosReplica
   readonly #timestamps: WriteTimestamps
+  readonly #questions: PaxosQuestions
   readonly #queue = new PartitionQueue()
   #lastMicros = 0
   /** In every ballot of this process: one that started anew with a clock that went back must not repeat an older one's ballots. */
@@ -119,39 +110,44 @@ export class PaxosProposer {
     this.#coordinator = coordinator
     this.#replica = replica
     this.#proposer = deps.random.child("ballots").below(1 << 16) * 65_536 + (view.self & 0xffff)
-    deps.router.handle(VERB.paxosPromise, (message) => this.#answered(message))
-    deps.router.handle(VERB.paxosAccept, (message) => this.#answered(message))
-    deps.router.handle(VERB.paxosFailed, (message) => this.#failed(message))
+    this.#questions = new PaxosQuestions(deps, view, requests, replica)
   }
 
   /** Resolves with whether the conditions held. Rejects with RequestErrors. */
   async update(request: CasRequest, serial: Consistency, commit: Consistency, nowSeconds: number): Promise<boolean> {
     const { table, key } = request
     const { trace } = this.#deps.router.tracing
-    const writer = new MutationWriter(256)
     let applied = false
-    const decide = async (ballot: Ballot): Promise<Buffer | Ballot> => {
-      const { command, sink } = request.read()
-      trace?.event("Reading existing values for CAS precondition")
-      await this.#read(command, serial, sink, trace)
-      applied = request.applies()
-      trace?.event(applied ? "CAS precondition is met; proposing client-requested updates" : "CAS precondition does not match current values; proposing empty update")
-      writer.reset()
-      if (!applied) return Buffer.alloc(0)
-      const micros = request.newestMicros()
-      if (micros >= ballot.micros && this.#timestamps.isNear(micros)) return { ...ballot, micros }
-      const count = request.encode({ writer, timestampHigh: highOf(ballot.micros), timestampLow: lowOf(ballot.micros), nowSeconds })
-      const { schema } = this.#deps.metadata.current()
-      const oversized = oversizedMutation(writer.out.view(), count, schema, this.#deps.maxMutationBytes)
-      if (oversized !== null) throw oversized
-      checkDerivedKeys(writer.out.view(), count, schema)
-      return Buffer.from(writer.out.view())
-    }
-    const { proposal, isCommitted } = await this.#run(table, key, serial, commit, decide, trace)
-    if (proposal.update.length === 0) return applied
-    if (!isCommitted) await this.#commitOwn(table, key, proposal, commit, trace)
+    const attempt = this.#attempt(table, key, serial, commit, {
+      read: () => {
+        trace?.event("Reading existing values for CAS precondition")
+        return request.read()
+      },
+      decide: (ballot) => {
+        applied = request.applies()
+        trace?.event(applied ? "CAS precondition is met; proposing client-requested updates" : "CAS precondition does not match current values; proposing empty update")
+        return applied ? this.#encode(request, ballot, nowSeconds) : NO_UPDATE
+      },
+    })
+    const decided = await this.#run(attempt)
+    if (decided.proposal.update.length === 0) return applied
+    if (decided.commit !== null) await decided.commit
     trace?.event("CAS successful")
     return true
+  }
+
+  /** As Wish.decide. REQUIRES: the conditions hold. */
+  #encode(request: CasRequest, ballot: Ballot, nowSeconds: number): Buffer | Ballot {
+    const micros = request.newestMicros()
+    if (micros >= ballot.micros && this.#timestamps.isNear(micros)) return { ...ballot, micros }
+    const writer = new MutationWriter(256)
+    const count = request.encode({ writer, timestampHigh: highOf(ballot.micros), timestampLow: lowOf(ballot.micros), nowSeconds })
+    const update = writer.out.view()
+    const { schema } = this.#deps.metadata.current()
+    const oversized = oversizedMutation(update, count, schema, this.#deps.maxMutationBytes)
+    if (oversized !== null) throw oversized
+    checkDerivedKeys(update, count, schema)
+    return update
   }
 
   /** A read of one partition that sees every update decided before. Rejects with RequestErrors. */
@@ -159,15 +155,13 @@ export class PaxosProposer {
     const { table, target } = command
     assert(target.kind === "partition", "a serial read is of one partition")
     const key = Buffer.from(target.key)
-    const { trace } = this.#deps.router.tracing
     const response = new ResponseWriter(1024)
-    const decide = async (): Promise<Buffer> => {
+    const read: Wish["read"] = () => {
       response.reset()
-      await this.#read(command, serial, response, trace)
-      return Buffer.alloc(0)
+      return { command, sink: response }
     }
     try {
-      await this.#run(table, key, serial, null, decide, trace)
+      await this.#run(this.#attempt(table, key, serial, null, { read, decide: () => NO_UPDATE }))
     } catch (error) {
       if (error instanceof WriteTimeoutError) throw new ReadTimeoutError(serial, error.received, error.required, false)
       throw error
@@ -175,58 +169,68 @@ export class PaxosProposer {
     replayResponse(response.out.take(), sink)
   }
 
+  #attempt(table: TableSchema, key: Buffer, serial: Consistency, commit: Consistency | null, wish: Wish): Attempt {
+    const { clock, timeouts, router: { tracing: { trace } } } = this.#deps
+    const untilMs = clock.monotonicMs() + (timeouts.casContentionMs ?? CAS_CONTENTION_MS)
+    return { table, key, token: tokenOf(key), serial, commit, wish, own: new OwnProposals(), newest: null, contentions: 0, required: 0, untilMs, trace }
+  }
+
   /** Proposers of this node do not contend with each other: they wait. Resolves with what was decided for this one. */
-  #run(table: TableSchema, key: Buffer, serial: Consistency, commit: Consistency | null, decide: Attempt["decide"], trace: Trace | null): Promise<Decided> {
-    const untilMs = this.#deps.clock.monotonicMs() + (this.#deps.timeouts.casContentionMs ?? CAS_CONTENTION_MS)
-    const attempt: Attempt = { table, key, serial, commit, decide, own: new OwnProposals(), newest: null, contentions: 0, required: 0, untilMs, trace }
-    return this.#queue.run(table.id, key, async () => {
-      try {
-        const alone = isAlone(this.#view, attempt) ? await this.#decideAlone(attempt) : null
-        return alone ?? { proposal: await this.#rounds(attempt), isCommitted: false }
-      } catch (error) {
-        // Whatever ended the attempt: what it has proposed may be decided one day.
-        if (!(error instanceof RequestError) || !attempt.own.areOpen) throw error
-        reportUnexpected(error, this.#deps.reportBug, "a conditional update whose fate is open")
-        throw new CasWriteUnknownError(serial, attempt.own.accepted, attempt.required)
-      }
-    })
+  async #run(attempt: Attempt): Promise<Decided> {
+    try {
+      const deciding = this.#queue.run(attempt.table.id, attempt.key, () => {
+        return andThen(isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null, (alone) => alone ?? this.#rounds(attempt))
+      })
+      const decided = isPromise(deciding) ? await deciding : deciding
+      // The next of the partition goes on meanwhile. It waits for the disk as well, so nobody is told of this one early.
+      if (decided.isAlone && !(await untilDurable(this.#deps, this.#requests))) throw casTimeout(attempt.serial, 0, 1, 0)
+      return decided
+    } catch (error) {
+      // Whatever ended the attempt: what it has proposed may be decided one day.
+      if (!(error instanceof RequestError) || !attempt.own.areOpen) throw error
+      reportUnexpected(error, this.#deps.reportBug, "a conditional update whose fate is open")
+      throw new CasWriteUnknownError(attempt.serial, attempt.own.accepted, attempt.required)
+    }
   }
 
   /** All in one step. Null: it takes rounds, since something is unfinished, or others have a vote by now. REQUIRES: isAlone. */
-  async #decideAlone(attempt: Attempt): Promise<Decided | null> {
+  #decideAlone(attempt: Attempt): Maybe<Decided | null> {
     const { table, key, trace } = attempt
-    const proposal = await this.#replica.alone(table, key, async ({ promised, accepted, committed }) => {
-      if (accepted !== null && accepted.update.length > 0 && isAfter(accepted.ballot, committed?.ballot ?? null)) return null
+    return this.#replica.alone(table, key, (state) => {
+      if (isUnfinished(state)) return null
       const since = ownedSince(this.#view, attempt)
       const { epoch } = this.#view.snapshot()
-      const ballot = this.#nextBallot(promised)
+      const ballot = this.#nextBallot(state.promised)
       // Plain writes through this node come after it from now on, as after a promise.
       this.#timestamps.follow(ballot.micros)
-      const update = await attempt.decide(ballot)
-      if (isVoid(table.id, epoch, this.#view.snapshot()) || ownedSince(this.#view, attempt) !== since || !isAlone(this.#view, attempt)) return null
-      if (!Buffer.isBuffer(update)) {
-        attempt.newest = update
-        return null
-      }
-      const decided = proposalAfter(committed, ballot, epoch, update)
-      if (update.length === 0) return decided
-      // From here on it may be applied, whatever fails.
-      attempt.required = 1
-      attempt.own.add(decided, 0)
-      await this.#commit(table, key, decided, CONSISTENCY.one, trace)
-      return decided
+      return andThen(this.#read(attempt), () => {
+        const update = attempt.wish.decide(ballot)
+        if (this.#hasChanged(attempt, epoch, since) || !isAlone(this.#view, attempt)) return null
+        if (!Buffer.isBuffer(update)) {
+          attempt.newest = update
+          return null
+        }
+        const decided: Decided = { proposal: proposalAfter(state.committed, ballot, epoch, update), isAlone: true, commit: null }
+        if (update.length === 0) return decided
+        // From here on it may be applied, whatever fails.
+        attempt.required = 1
+        attempt.own.add(decided.proposal, 0)
+        return andThen(this.#commit(table, key, decided.proposal, CONSISTENCY.one, trace), () => decided)
+      })
     })
-    if (proposal === null) return null
-    if (!(await untilDurable(this.#deps, this.#requests))) throw casTimeout(attempt.serial, 0, 1, 0)
-    return { proposal, isCommitted: true }
+  }
+
+  /** What was read at `epoch` is void, or others than those who gave their promises may own the partition by now. */
+  #hasChanged(attempt: Attempt, epoch: number, since: number): boolean {
+    return isVoid(attempt.table.id, epoch, this.#view.snapshot()) || ownedSince(this.#view, attempt) !== since
   }
 
   /** Rounds until one is decided. */
-  async #rounds(attempt: Attempt): Promise<Proposal> {
+  async #rounds(attempt: Attempt): Promise<Decided> {
     const { clock, random, timeouts } = this.#deps
     let hasDoubted = false
     let witnesses: readonly number[] = []
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const { read, next, write } = placementOf(this.#view, attempt)
       if (!attempt.own.areOpen) witnesses = write
       // Owners that have come since know the latest proposal, but not what became of this attempt's.
@@ -235,10 +239,15 @@ export class PaxosProposer {
       }
       const participants = participantsOf(this.#view, attempt)
       attempt.required = participants.required
-      if (clock.monotonicMs() >= attempt.untilMs) throw casTimeout(attempt.serial, 0, participants.required, attempt.contentions)
-      const round = new ProposerRound(this.#nextBallot(attempt.newest), participants.contacts, participants.required)
-      const effect = await this.#round(attempt, round)
-      if (effect.kind === "decided") return effect.proposal
+      const begunMs = clock.monotonicMs()
+      if (begunMs >= attempt.untilMs) throw casTimeout(attempt.serial, 0, participants.required, attempt.contentions)
+      const ballot = this.#nextBallot(attempt.newest)
+      const isOffer = isFirst && mayOffer(this.#view, attempt, participants)
+      const effect = await (isOffer ? this.#offer(attempt, ballot, participants.contacts) : this.#round(attempt, new ProposerRound(ballot, participants.contacts, participants.required)))
+      if (effect.kind === "decided") return this.#decided(attempt, effect.proposal)
+      // Over slow links an offer that is declined would use up the time of the round that must follow it.
+      const tookMs = clock.monotonicMs() - begunMs
+      if (isOffer && tookMs < timeouts.writeMs) attempt.untilMs += tookMs
       if (effect.kind === "finished") continue
       if (effect.kind === "outrun") {
         attempt.newest = effect.newest
@@ -248,12 +257,50 @@ export class PaxosProposer {
         // The time for finding out begins with the first doubt.
         if (!hasDoubted) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
         hasDoubted = true
-        attempt.own.add(effect.proposal, effect.accepted)
+        if (isOffer) attempt.own.addOffer(effect.proposal, effect.accepted)
+        else attempt.own.add(effect.proposal, effect.accepted)
       }
       attempt.newest = effect.newest
+      // Replicas differ, but nobody is in the way.
+      if (isOffer && (effect.newest === null || equalBallots(effect.newest, ballot))) continue
       attempt.contentions++
       attempt.trace?.event("Some replicas have already promised a higher ballot than ours; retrying")
       await clock.sleep(random.float() * MAX_BACKOFF_MS)
+    }
+  }
+
+  /** The commit leaves before the next attempt on the partition begins, which would otherwise find this one unfinished. */
+  #decided({ table, key, commit, trace }: Attempt, proposal: Proposal): Decided {
+    return { proposal, isAlone: false, commit: commit === null || proposal.update.length === 0 ? null : this.#commitOwn(table, key, proposal, commit, trace) }
+  }
+
+  /** One ballot in one round trip. "Contended" by no other ballot: it takes a whole round. REQUIRES: mayOffer. */
+  async #offer(attempt: Attempt, ballot: Ballot, participants: readonly number[]): Promise<LastEffect> {
+    const { table, key, wish, trace } = attempt
+    const { store, router: { tracing } } = this.#deps
+    const since = ownedSince(this.#view, attempt)
+    const { epoch } = this.#view.snapshot()
+    trace?.event(`Preparing ${ballotText(ballot)}`)
+    try {
+      const promise = await within(this.#requests, OWN_DISK_MS, tracing.run(trace, () => this.#replica.prepare(table, key, ballot)))
+      if (promise === null) return NOT_OFFERED
+      if (!promise.promised) return { kind: "outrun", newest: promise.ballot as Ballot }
+      if (isUnfinished(promise)) return NOT_OFFERED
+      const { command, sink } = wish.read()
+      const reading = tracing.run(trace, () => readOfferedRows(store, command))
+      const rows = isPromise(reading) ? await within(this.#requests, OWN_DISK_MS, reading) : reading
+      if (rows === null || this.#hasChanged(attempt, epoch, since)) return NOT_OFFERED
+      replayResponse(rows, sink)
+      const update = wish.decide(ballot)
+      if (!Buffer.isBuffer(update)) return { kind: "outrun", newest: update }
+      const { committed } = promise
+      const offer = { proposal: proposalAfter(committed, ballot, epoch, update), committed: committed?.ballot ?? null, digest: digestResponse(rows, table) }
+      // Not awaited: what is caught below has happened before anything was sent.
+      return this.#questions.offer(attempt, participants, offer, command)
+    } catch (error) {
+      // This replica's disk may fail, or its rows be stale and lack the element of a list. Only a quorum can refuse the update.
+      if (kindOfError(error) !== "expected") throw error
+      return NOT_OFFERED
     }
   }
 
@@ -271,16 +318,16 @@ export class PaxosProposer {
         case "ready": {
           // The update is worked out from what is read now: of the epoch before the read, and never made anew.
           const { epoch } = this.#view.snapshot()
-          const update = await attempt.decide(round.ballot)
-          // Others than those who gave their promises may own the partition by now.
-          if (isVoid(attempt.table.id, epoch, this.#view.snapshot()) || ownedSince(this.#view, attempt) !== since) return { kind: "contended", newest: round.ballot }
+          await this.#read(attempt)
+          const update = attempt.wish.decide(round.ballot)
+          if (this.#hasChanged(attempt, epoch, since)) return { kind: "contended", newest: round.ballot }
           if (!Buffer.isBuffer(update)) return { kind: "outrun", newest: update }
           effect = round.propose(update, epoch)
           break
         }
         case "propose":
           if (ownedSince(this.#view, attempt) !== since) return { kind: "contended", newest: round.ballot }
-          effect = await this.#ask(attempt, round, this.#proposeQuestion(attempt, round, effect.proposal))
+          effect = await this.#questions.propose(attempt, round, effect.proposal)
           break
         case "finished":
           return this.#finished(attempt, round, effect)
@@ -295,8 +342,8 @@ export class PaxosProposer {
   /** Asks for promises; they may tell the fate of what this attempt proposed before. */
   async #prepare(attempt: Attempt, round: ProposerRound): Promise<Effect> {
     attempt.trace?.event(`Preparing ${ballotText(round.ballot)}`)
-    const effect = await this.#ask(attempt, round, this.#prepareQuestion(attempt, round))
-    const fate = attempt.own.fate(round.committed)
+    const effect = await this.#questions.prepare(attempt, round)
+    const fate = attempt.own.fate(round.committed, round.unfinished)
     if (fate === "overtaken") throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
     return fate === "not decided" ? effect : { kind: "decided", proposal: fate }
   }
@@ -307,7 +354,7 @@ export class PaxosProposer {
     own.areVoid()
     trace?.event(`Finishing incomplete paxos round ${ballotText(effect.proposal.ballot)}`)
     try {
-      await this.#commit(table, key, effect.proposal, serial === CONSISTENCY.localSerial ? CONSISTENCY.localQuorum : CONSISTENCY.quorum, trace)
+      await this.#commit(table, key, effect.proposal, quorumOf(serial), trace)
       return effect
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
@@ -322,79 +369,9 @@ export class PaxosProposer {
     return { micros: this.#lastMicros, node: this.#proposer }
   }
 
-  #requiredEpoch({ table, key }: Attempt): number {
-    const snapshot = this.#view.snapshot()
-    const token = tokenOf(key)
-    return Math.max(snapshot.placement(table.keyspace, token.high, token.low).since, tableEpoch(snapshot, table.id))
-  }
-
-  #prepareQuestion(attempt: Attempt, round: ProposerRound): PaxosQuestion {
-    const head = { requiredEpoch: this.#requiredEpoch(attempt), table: attempt.table.id, ballot: round.ballot, key: attempt.key }
-    return {
-      ask: (node, requestId, patienceMs) => {
-        if (node === this.#view.self) this.#here(requestId, this.#replica.prepare(attempt.table, attempt.key, round.ballot), (answer) => round.prepared(node, answer))
-        else {
-          writeHead(head, this.#deps.router.begin(VERB.paxosPrepare, 0, requestId, patienceMs))
-          this.#deps.router.send(node)
-        }
-      },
-      take: (from, bytes, at) => round.prepared(from, readPromise(new ByteReader(bytes, at))),
-    }
-  }
-
-  #proposeQuestion(attempt: Attempt, round: ProposerRound, proposal: Proposal): PaxosQuestion {
-    const head = { requiredEpoch: this.#requiredEpoch(attempt), table: attempt.table.id, ballot: round.ballot, key: attempt.key }
-    return {
-      ask: (node, requestId, patienceMs) => {
-        if (node === this.#view.self) this.#here(requestId, this.#replica.propose(attempt.table, attempt.key, proposal), (answer) => round.proposed(node, answer))
-        else {
-          const out = this.#deps.router.begin(VERB.paxosPropose, 0, requestId, patienceMs)
-          writeHead(head, out)
-          writeContent(proposal, out)
-          this.#deps.router.send(node)
-        }
-      },
-      take: (from, bytes, at) => round.proposed(from, readAccept(new ByteReader(bytes, at))),
-    }
-  }
-
-  #ask({ trace }: Attempt, round: ProposerRound, question: PaxosQuestion): Promise<Effect> {
-    const { tracing } = this.#deps.router
-    const traced = (): PaxosQuestion => ({ ...question, ask: (node, id, patienceMs) => tracing.run(trace, () => question.ask(node, id, patienceMs)) })
-    return new Promise((resolve) => {
-      new PaxosExchange(round, trace === null ? question : traced(), this.#view.self, this.#requests, resolve).start(this.#deps.timeouts.writeMs)
-    })
-  }
-
-  /** This node is a participant. A disk that fails is a participant that does not answer. */
-  #here<T>(requestId: number, answer: Promise<T>, take: (answer: T) => Effect | null): void {
-    const taken = answer.then((given) => this.#exchange(requestId)?.finish(take(given)))
-    taken.catch((error: unknown) => failureCodeOf(error, this.#deps.reportBug, "a step of a conditional update"))
-  }
-
-  #exchange(requestId: number): PaxosExchange | null {
-    const exchange = this.#requests.get(requestId)
-    return exchange instanceof PaxosExchange ? exchange : null
-  }
-
-  #answered({ requestId, from, bytes, at }: Message): void {
-    const exchange = this.#exchange(requestId)
-    exchange?.finish(exchange.question.take(from, bytes, at))
-  }
-
-  /** A replica that is ahead of this node: catch up, then begin a new round. Others that fail are asked again. */
-  #failed({ requestId, bytes, at, epoch }: Message): void {
-    const exchange = this.#exchange(requestId)
-    if (exchange === null || bytes.readUInt16BE(at) !== FAILURE.staleEpoch) return
-    const again = (): void => {
-      if (exchange.requestId !== 0) exchange.finish(exchange.round.expire())
-    }
-    onceCaughtUp(this.#deps, epoch, this.#deps.timeouts.writeMs, again, again)
-  }
-
-  #read(command: ReadCommand, serial: Consistency, sink: RowSink, trace: Trace | null): Promise<void> {
-    const consistency = serial === CONSISTENCY.localSerial ? CONSISTENCY.localQuorum : CONSISTENCY.quorum
-    return this.#deps.router.tracing.run(trace, () => completed((completion) => this.#coordinator.read(command, consistency, sink, completion)))
+  #read({ wish, serial, trace }: Attempt): Maybe<void> {
+    const { command, sink } = wish.read()
+    return this.#deps.router.tracing.run(trace, () => completed((completion) => this.#coordinator.read(command, quorumOf(serial), sink, completion)))
   }
 
   /** Rejects with a WriteTimeoutError when too few replicas are up: "unavailable" would say that nothing has changed. */
@@ -409,20 +386,20 @@ export class PaxosProposer {
     }
   }
 
-  async #commit(table: TableSchema, key: Buffer, proposal: Proposal, consistency: Consistency, trace: Trace | null): Promise<void> {
+  #commit(table: TableSchema, key: Buffer, proposal: Proposal, consistency: Consistency, trace: Trace | null): Maybe<void> {
     // It came before the DROP, and is void like everything else in the table.
     if (this.#view.snapshot().schema.tableById(table.id) === null) return
     const mutation = this.#commitMutation(table, key, proposal)
     trace?.event(`Committing proposal ${ballotText(proposal.ballot)}`)
-    const write = (): Promise<void> => completed((completion) => this.#coordinator.write(table.keyspace, mutation, 1, consistency, "SIMPLE", completion, proposal.epoch))
-    await this.#deps.router.tracing.run(trace, write)
+    const write = (): Maybe<void> => completed((completion) => this.#coordinator.write(table.keyspace, mutation, 1, consistency, "SIMPLE", completion, proposal.epoch))
+    return this.#deps.router.tracing.run(trace, write)
   }
 
   /** True when all of them have the commit. */
   async #repair({ table, key, trace }: Attempt, proposal: Proposal, nodes: readonly number[]): Promise<boolean> {
     if (this.#view.snapshot().schema.tableById(table.id) === null) return false
     const mutation = this.#commitMutation(table, key, proposal)
-    const tell = (node: number): Promise<void> => completed((completion) => this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, proposal.epoch, node, completion))
+    const tell = async (node: number): Promise<void> => completed((completion) => this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, proposal.epoch, node, completion))
     const told = this.#deps.router.tracing.run(trace, () => nodes.map(tell))
     try {
       await Promise.all(told)
@@ -437,10 +414,4 @@ export class PaxosProposer {
   #commitMutation(table: TableSchema, key: Buffer, proposal: Proposal): Buffer {
     return commitMutation(this.#view.snapshot().schema, table, key, proposal, Math.floor(this.#deps.clock.nowMicros() / 1_000_000))
   }
-}
-
-function completed(start: (completion: Completion) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start({ done: (error) => (error === null ? resolve() : reject(error)) })
-  })
 }

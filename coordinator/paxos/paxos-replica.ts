@@ -5,22 +5,28 @@
 // question asked again while the disk is still at work on the first one, and of a commit that is only in the memtable. A record
 // of the log is durable when all before it are, and all who wait share one sync.
 // The next message of the partition need not wait for that, since what it writes is synced later.
-import { ByteReader } from "../../data/bytes.ts"
+import { ByteReader, type ByteWriter, copyOf } from "../../data/bytes.ts"
+import type { LogPosition } from "../../data/local-store.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import { decodeReadCommand, decodeReadHead } from "../reads/read-command-codec.ts"
+import { digestResponse } from "../reads/read-response.ts"
 import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
-import { type AcceptorState, type PrepareAnswer, type Proposal, type ProposeAnswer, prepare, propose } from "./acceptor.ts"
+import { type AcceptorState, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, prepare, propose } from "./acceptor.ts"
 import { type Ballot, ballotText } from "./ballot.ts"
-import { readContent, readHead, writeAccept, writePromise } from "./paxos-codec.ts"
+import { readOfferedRows } from "./offered-rows.ts"
+import { type PaxosHead, readContent, readHead, readOffer, writeAccept, writePromise } from "./paxos-codec.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 import { RecentBallots } from "./recent-ballots.ts"
 import { acceptMutation, loadState, paxosTable, promiseMutation } from "./paxos-table.ts"
+import { andThen } from "./waits.ts"
 
 const never = (): boolean => false
 
@@ -34,6 +40,8 @@ export class PaxosReplica {
   readonly #queue = new PartitionQueue()
   readonly #recent: RecentBallots
   readonly #timestamps: WriteTimestamps
+  /** Of the last step that changed something. */
+  #written: LogPosition | null = null
 
   constructor(deps: CoordinatorDeps, timestamps: WriteTimestamps) {
     this.#deps = deps
@@ -54,7 +62,7 @@ export class PaxosReplica {
       if (stepped.answer.promised) this.#timestamps.follow(ballot.micros)
       return stepped
     }
-    return this.#step(table, key, step, isLate, (nowSeconds) => promiseMutation(this.#paxos(), table, key, ballot, nowSeconds))
+    return this.#step(table, key, step, isLate)
   }
 
   propose(table: TableSchema, key: Buffer, proposal: Proposal, isLate = never): Promise<ProposeAnswer> {
@@ -67,14 +75,32 @@ export class PaxosReplica {
       if (answer.accepted) this.#recent.accepted(ballot)
       return answer.superseded && this.#recent.isUnused(ballot) ? { state, answer: { ...answer, superseded: false } } : stepped
     }
-    return this.#step(table, key, step, isLate, (nowSeconds) => acceptMutation(this.#paxos(), table, key, proposal, nowSeconds))
+    return this.#step(table, key, step, isLate)
+  }
+
+  #consider(key: Buffer, offer: Offer, command: ReadCommand, isLate: () => boolean): Promise<ProposeAnswer> {
+    const { store, router: { tracing } } = this.#deps
+    const { trace } = tracing
+    const { table } = command
+    const { ballot } = offer.proposal
+    // The rows after the state: they have every commit that it tells of.
+    const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> => andThen(tracing.run(trace, () => readOfferedRows(store, command)), (rows) => {
+      const stepped = consider(state, offer, rows === null ? null : digestResponse(rows, table))
+      if (stepped.state !== state) {
+        trace?.event(`Promising ballot ${ballotText(ballot)}`)
+        this.#timestamps.follow(ballot.micros)
+      }
+      trace?.event(`${stepped.answer.accepted ? "Accepting" : "Rejecting"} proposal ${ballotText(ballot)}`)
+      return stepped
+    })
+    return this.#step(table, key, step, isLate)
   }
 
   /**
    * `work` with the acceptor's state, and no message of the partition in between: for a proposer that needs nobody else. What it
    * writes is to settle its ballot.
    */
-  async alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => Promise<T>): Promise<T> {
+  alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => Maybe<T>): Maybe<T> {
     return this.#withState(table, key, work)
   }
 
@@ -90,27 +116,34 @@ export class PaxosReplica {
     })
   }
 
-  /** Resolves when all steps that have been asked for so far are taken. */
-  settled(): Promise<unknown> {
-    return this.#queue.settled()
+  /**
+   * Resolves when all steps that have been asked for so far are taken, and durable: an accepted offer must not be copied to a new
+   * owner while a loss of power could take back the promise that made it a proposal.
+   */
+  async settled(): Promise<void> {
+    await this.#queue.settled()
+    const written = this.#written
+    if (written !== null) await new Promise<void>((resolve) => this.#deps.store.onDurable(written, resolve))
   }
 
   #paxos(): TableSchema {
     return paxosTable(this.#deps.metadata.current().schema)
   }
 
-  #step<Answer>(
-    table: TableSchema, key: Buffer, step: (state: AcceptorState) => Step<Answer>, isLate: () => boolean, mutationOf: (nowSeconds: number) => Buffer,
-  ): Promise<Answer> {
+  #step<Answer>(table: TableSchema, key: Buffer, step: (state: AcceptorState) => Maybe<Step<Answer>>, isLate: () => boolean): Promise<Answer> {
     const { store, router: { tracing } } = this.#deps
     const { trace } = tracing
     return new Promise((resolve, reject) => {
-      const take = (state: AcceptorState, nowSeconds: number): Maybe<void> => {
-        const stepped = step(state)
-        const answer = (): void => resolve(stepped.answer)
-        const written = stepped.state === state ? store.lastPosition() : tracing.run(trace, () => store.apply(mutationOf(nowSeconds), "replica", null))
-        return isPromise(written) ? written.then((position) => store.onDurable(position, answer)) : store.onDurable(written, answer)
-      }
+      const take = (before: AcceptorState, nowSeconds: number): Maybe<void> => andThen(step(before), ({ state, answer }) => {
+        if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer))
+        const mutation = state.accepted === before.accepted
+          ? promiseMutation(this.#paxos(), table, key, state.promised as Ballot, nowSeconds)
+          : acceptMutation(this.#paxos(), table, key, state.accepted as Proposal, nowSeconds)
+        return andThen(tracing.run(trace, () => store.apply(mutation, "replica", null)), (position) => {
+          this.#written = store.lastPosition()
+          store.onDurable(position, () => resolve(answer))
+        })
+      })
       const taken = this.#withState(table, key, take, isLate)
       if (isPromise(taken)) taken.catch(reject)
     })
@@ -118,46 +151,51 @@ export class PaxosReplica {
 
   #receivePrepare(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
-    const { requiredEpoch, table, ballot, key } = readHead(reader)
-    this.#serve(message, requiredEpoch, table, key, async (schema, isLate) => {
-      const answer = await this.prepare(schema, key, ballot, isLate)
-      return (): void => writePromise(answer, this.#deps.router.begin(VERB.paxosPromise, 0, message.requestId, message.patienceMs))
-    })
+    const head = readHead(reader)
+    if (reader.remaining === 0) {
+      void this.#serve(message, head, (table, isLate) => this.prepare(table, head.key, head.ballot, isLate), VERB.paxosPromise, writePromise)
+      return
+    }
+    const offer = readOffer(head.ballot, reader)
+    decodeReadHead(reader)
+    const command = new ByteReader(copyOf(reader.buffer, reader.at, reader.end))
+    void this.#serve(message, head, (table, isLate) => this.#consider(head.key, offer, decodeReadCommand(table, command), isLate), VERB.paxosAccept, writeAccept)
   }
 
   #receivePropose(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
-    const { requiredEpoch, table, ballot, key } = readHead(reader)
-    const proposal = readContent(ballot, reader)
-    this.#serve(message, requiredEpoch, table, key, async (schema, isLate) => {
-      const answer = await this.propose(schema, key, proposal, isLate)
-      return (): void => writeAccept(answer, this.#deps.router.begin(VERB.paxosAccept, 0, message.requestId, message.patienceMs))
-    })
+    const head = readHead(reader)
+    const proposal = readContent(head.ballot, reader)
+    void this.#serve(message, head, (table, isLate) => this.propose(table, head.key, proposal, isLate), VERB.paxosAccept, writeAccept)
   }
 
-  #serve(message: Message, requiredEpoch: number, table: number, key: Buffer, work: (table: TableSchema, isLate: () => boolean) => Promise<() => void>): void {
+  /** Answers with `verb`, or with a failure. Rejects only with what ends the process. */
+  async #serve<Answer>(
+    message: Message, { requiredEpoch, table, key }: PaxosHead, work: (table: TableSchema, isLate: () => boolean) => Promise<Answer>,
+    verb: number, write: (answer: Answer, out: ByteWriter) => void,
+  ): Promise<void> {
     const { router, timeouts, reportBug, waiting: all } = this.#deps
     const { from, requestId, patienceMs, trace } = message
     let waiting: WaitingRequest | null = null
-    const answer = async (): Promise<void> => {
+    try {
       all.admit(message)
       const begun = all.begin(message)
       waiting = begun
-      await caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
-      const write = await router.tracing.run(trace, () => work(this.#table(table, key, requiredEpoch), () => begun.isLate))
+      const behind = caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
+      if (isPromise(behind)) await behind
+      const answer = await router.tracing.run(trace, () => work(this.#table(table, key, requiredEpoch), () => begun.isLate))
       waiting = null
       trace?.end()
       if (!begun.end()) return
-      write()
+      write(answer, router.begin(verb, 0, requestId, patienceMs))
       router.send(from)
-    }
-    answer().catch((error: unknown) => {
+    } catch (error) {
       const code = failureCodeOf(error, reportBug, `a step of a conditional update that node ${from} asked for`)
       trace?.end()
       if (waiting?.end() === false) return
       router.begin(VERB.paxosFailed, 0, requestId, patienceMs).uint16(code)
       router.send(from)
-    })
+    }
   }
 
   /** Throws Refusal when the sender is behind in a way that matters. Not by the envelope: a question may be repeated in a newer one. */

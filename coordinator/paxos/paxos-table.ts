@@ -8,10 +8,11 @@
 // Rows expire when nobody has touched the partition for a while, as in Cassandra.
 import { MutationWriter } from "../../data/mutation.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
-import { ByteReader, ByteWriter } from "../../data/bytes.ts"
-import { isLiveCell } from "../../data/reconcile.ts"
-import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
-import { clusteringEnd, clusteringStart, decodeRow, encodeClustering } from "../../data/row-format.ts"
+import { ByteReader, ByteWriter, copyOf, readInt32, readUint32 } from "../../data/bytes.ts"
+import { FlatRow } from "../../data/flat-row.ts"
+import { readFlatRow, writeFlatRow } from "../../data/flat-row-format.ts"
+import { CELL_KIND } from "../../data/row.ts"
+import { clusteringEnd, clusteringStart, encodeClustering } from "../../data/row-format.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -19,11 +20,24 @@ import type { Token } from "../../data/topology.ts"
 import { parseUuid } from "../../data/types/uuids.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
-import type { AcceptorState, Proposal } from "./acceptor.ts"
-import { type Ballot, ballotOfUuid, ballotUuid, laterBallot } from "./ballot.ts"
+import { type AcceptorState, NO_STATE, type Proposal } from "./acceptor.ts"
+import { type Ballot, ballotOfUuid, laterBallot, writeBallotUuid } from "./ballot.ts"
 import { NAME_BYTES, readLineage, writeLineage } from "./lineage.ts"
 
 const MIN_TTL_SECONDS = 3 * 3600
+const UUID_BYTES = 16
+const EPOCH_BYTES = 4
+/** What a mutation of the row takes at most beside its key and a proposal. */
+const ROW_BYTES = 224
+
+/** The columns of a proposal, in the order of their ids. */
+type ProposalColumns = readonly [blob: string, ballot: string, epoch: string]
+const COMMITTED: ProposalColumns = ["most_recent_commit", "most_recent_commit_at", "most_recent_commit_version"]
+const ACCEPTED: ProposalColumns = ["proposal", "proposal_ballot", "proposal_version"]
+const PROMISED = "in_progress_ballot"
+
+/** The row while one call reads or writes it: a step makes no object for a cell. */
+const flat = new FlatRow()
 
 export function paxosTable(schema: Schema): TableSchema {
   const table = schema.table("system", "paxos")
@@ -59,14 +73,14 @@ export function loadState(store: LocalStore, paxos: TableSchema, table: TableSch
   }
   const sink = new StateSink(paxos, nowSeconds, validFrom)
   const reading = store.read(command, sink)
-  return isPromise(reading) ? reading.then(() => sink.state()) : sink.state()
+  return isPromise(reading) ? reading.then(() => sink.state) : sink.state
 }
 
 class StateSink implements RowSink {
   readonly #paxos: TableSchema
   readonly #nowSeconds: number
   readonly #validFrom: number
-  #row: Row | null = null
+  state = NO_STATE
 
   constructor(paxos: TableSchema, nowSeconds: number, validFrom: number) {
     this.#paxos = paxos
@@ -76,39 +90,39 @@ class StateSink implements RowSink {
   partition(): void {}
   rangeTombstone(): void {}
   partitionEnd(): void {}
-  row(bytes: Uint8Array, from: number, to: number): boolean {
-    // A copy: the values of the state are views of it.
-    this.#row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    return true
-  }
-
-  state(): AcceptorState {
-    const accepted = this.#proposal("proposal_ballot", "proposal", "proposal_version")
-    const committed = this.#proposal("most_recent_commit_at", "most_recent_commit", "most_recent_commit_version")
+  row(bytes: Uint8Array, from: number): boolean {
+    assert(readFlatRow(flat, bytes as Buffer, from), "system.paxos has only single cells")
+    const accepted = this.#proposal(bytes as Buffer, ACCEPTED)
+    const committed = this.#proposal(bytes as Buffer, COMMITTED)
     const settled = laterBallot(accepted?.ballot ?? null, committed?.ballot ?? null)
-    return { promised: laterBallot(this.#ballot("in_progress_ballot"), settled), accepted: this.#valid(accepted), committed: this.#valid(committed), settled }
+    this.state = { promised: laterBallot(this.#ballot(bytes as Buffer, PROMISED), settled), accepted: this.#valid(accepted), committed: this.#valid(committed), settled }
+    return true
   }
 
   #valid(proposal: Proposal | null): Proposal | null {
     return proposal !== null && proposal.epoch >= this.#validFrom ? proposal : null
   }
-  #proposal(ballotName: string, updateName: string, epochName: string): Proposal | null {
-    const ballot = this.#ballot(ballotName)
-    const blob = this.#value(updateName)
-    const epoch = this.#value(epochName)
-    if (ballot === null || blob === null || epoch === null) return null
-    const reader = new ByteReader(blob)
-    const update = reader.bytes(blob.length === 0 ? 0 : blob.readUInt32BE(0), "update")
-    return { ballot, update, epoch: epoch.readInt32BE(0), lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
+  #proposal(bytes: Buffer, columns: ProposalColumns): Proposal | null {
+    const ballot = this.#ballot(bytes, columns[1])
+    if (ballot === null) return null
+    const blob = this.#liveCell(columns[0])
+    const epoch = this.#liveCell(columns[2])
+    if (blob < 0 || epoch < 0) return null
+    const from = flat.starts[blob] as number
+    const reader = new ByteReader(bytes, from, flat.ends[blob])
+    reader.skip(reader.remaining === 0 ? 0 : readUint32(bytes, from), "update")
+    const update = copyOf(bytes, from, reader.at)
+    return { ballot, epoch: readInt32(bytes, flat.starts[epoch] as number), update, lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
   }
-  #ballot(name: string): Ballot | null {
-    const value = this.#value(name)
-    return value === null ? null : ballotOfUuid(value)
+  #ballot(bytes: Buffer, name: string): Ballot | null {
+    const cell = this.#liveCell(name)
+    return cell < 0 ? null : ballotOfUuid(bytes, flat.starts[cell])
   }
-  #value(name: string): Buffer | null {
-    const id = columnId(this.#paxos, name)
-    const cell = this.#row?.cells.find(({ column }) => column === id)
-    return cell === undefined || !isLiveCell(cell, this.#nowSeconds) ? null : (cell.value as Buffer)
+  /** -1: there is none. */
+  #liveCell(name: string): number {
+    const cell = flat.find(columnId(this.#paxos, name), 0)
+    if (cell < 0 || flat.kinds[cell] === CELL_KIND.tombstone) return -1
+    return flat.kinds[cell] === CELL_KIND.plain || (flat.expiries[cell] as number) >>> 0 > this.#nowSeconds ? cell : -1
   }
 }
 
@@ -135,7 +149,7 @@ export class LatestProposals implements RowSink {
   }
   rangeTombstone(): void {}
   partitionEnd(): void {}
-  row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
+  row(bytes: Uint8Array, from: number, _to: number, live: boolean): boolean {
     assert(this.last !== null, "a row has a partition")
     const clustering = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes as Buffer, from)))
     this.last = { ...this.last, clustering }
@@ -143,9 +157,9 @@ export class LatestProposals implements RowSink {
     const table = this.#tables.get(clustering.toString("hex"))
     if (table === undefined) return true
     const sink = new StateSink(this.#paxos, this.#nowSeconds, 0)
-    sink.row(bytes, from, to)
+    sink.row(bytes, from)
     // A commit has removed all proposals up to it.
-    const { accepted, committed } = sink.state()
+    const { accepted, committed } = sink.state
     const latest = accepted ?? committed
     if (latest === null) return true
     // It expires when the original does.
@@ -155,72 +169,88 @@ export class LatestProposals implements RowSink {
   }
 }
 
-/** Collects the cells of one message. */
+/** The cells of one message, set in the order of their columns. REQUIRES: one is written at a time. */
 class PaxosRow {
   readonly #paxos: TableSchema
   readonly #ballot: Ballot
   readonly #nowSeconds: number
   readonly #ttlSeconds: number
-  readonly #cells: Cell[] = []
+  /** The ballot, then of a proposal its epoch and its blob. */
+  readonly #values: ByteWriter
 
-  constructor(paxos: TableSchema, table: TableSchema, ballot: Ballot, nowSeconds: number) {
+  constructor(paxos: TableSchema, table: TableSchema, ballot: Ballot, proposal: Proposal | null, nowSeconds: number) {
     this.#paxos = paxos
     this.#ballot = ballot
     this.#nowSeconds = nowSeconds
     this.#ttlSeconds = Math.max(MIN_TTL_SECONDS, table.options.gcGraceSeconds)
+    const clustering = clusteringOf(table)
+    flat.clear(clustering, 0, clustering.length)
+    this.#values = new ByteWriter(UUID_BYTES + (proposal === null ? 0 : EPOCH_BYTES + proposal.update.length + NAME_BYTES * proposal.lineage.length))
+    writeBallotUuid(ballot, this.#values)
+    if (proposal === null) return
+    this.#values.int32(proposal.epoch)
+    this.#values.bytes(proposal.update)
+    writeLineage(proposal.lineage, this.#values)
   }
 
-  /** Null removes. */
-  set(name: string, value: Buffer | null): void {
-    const { micros } = this.#ballot
-    const expiresAt = this.#nowSeconds + (value === null ? 0 : this.#ttlSeconds)
-    this.#cells.push({
-      column: columnId(this.#paxos, name), path: null, kind: value === null ? CELL_KIND.tombstone : CELL_KIND.expiring, timestampHigh: highOf(micros), timestampLow: lowOf(micros),
-      ttlSeconds: value === null ? 0 : this.#ttlSeconds, expiresAt, value,
-    })
+  setBallot(name: string): void {
+    this.#set(name, this.#ttlSeconds, 0, UUID_BYTES)
+  }
+  setProposal(columns: ProposalColumns): void {
+    this.#set(columns[0], this.#ttlSeconds, UUID_BYTES + EPOCH_BYTES, this.#values.length)
+    this.setBallot(columns[1])
+    this.#set(columns[2], this.#ttlSeconds, UUID_BYTES, UUID_BYTES + EPOCH_BYTES)
+  }
+  remove(columns: ProposalColumns): void {
+    for (const name of columns) this.#set(name, 0, 0, 0)
   }
 
-  setProposal({ ballot, update, epoch, lineage }: Proposal, ballotName: string, updateName: string, epochName: string): void {
-    const version = Buffer.allocUnsafe(4)
-    version.writeInt32BE(epoch)
-    this.set(ballotName, ballotUuid(ballot))
-    const blob = new ByteWriter(update.length + NAME_BYTES * lineage.length)
-    blob.bytes(update)
-    writeLineage(lineage, blob)
-    this.set(updateName, blob.view())
-    this.set(epochName, version)
+  /** Without a time to live: a tombstone. */
+  #set(name: string, ttlSeconds: number, from: number, to: number): void {
+    const column = columnId(this.#paxos, name)
+    const cell = flat.count++
+    assert(cell === 0 || (flat.columns[cell - 1] as number) < column, "columns ascend")
+    flat.columns[cell] = column
+    flat.kinds[cell] = ttlSeconds === 0 ? CELL_KIND.tombstone : CELL_KIND.expiring
+    flat.highs[cell] = highOf(this.#ballot.micros)
+    flat.lows[cell] = lowOf(this.#ballot.micros)
+    flat.ttls[cell] = ttlSeconds
+    flat.expiries[cell] = this.#nowSeconds + ttlSeconds
+    flat.sources[cell] = this.#values.buffer
+    flat.starts[cell] = from
+    flat.ends[cell] = to
   }
 
   /** The row alone, or behind `update`, a mutation of the same key. */
-  mutation(table: TableSchema, key: Buffer, update: Buffer | null = null): Buffer {
-    const writer = new MutationWriter(512)
+  mutation(key: Buffer, update: Buffer | null = null): Buffer {
+    const writer = new MutationWriter(ROW_BYTES + (update ?? key).length + this.#values.length)
     if (update === null) writer.begin(key, 0, key.length)
     else writer.beginFrom(update)
     writer.beginUpdate(this.#paxos.id)
-    const cells = this.#cells.toSorted((a, b) => a.column - b.column)
-    writer.row({ isStatic: false, clustering: clusteringOf(table), marker: null, deletion: null, complexDeletions: [], cells })
+    writer.beginItem()
+    writeFlatRow(flat, writer.out)
     writer.endUpdate()
     return writer.end()
   }
 }
 
 export function promiseMutation(paxos: TableSchema, table: TableSchema, key: Buffer, ballot: Ballot, nowSeconds: number): Buffer {
-  const row = new PaxosRow(paxos, table, ballot, nowSeconds)
-  row.set("in_progress_ballot", ballotUuid(ballot))
-  return row.mutation(table, key)
+  const row = new PaxosRow(paxos, table, ballot, null, nowSeconds)
+  row.setBallot(PROMISED)
+  return row.mutation(key)
 }
 
 export function acceptMutation(paxos: TableSchema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number): Buffer {
-  const row = new PaxosRow(paxos, table, proposal.ballot, nowSeconds)
-  row.set("in_progress_ballot", ballotUuid(proposal.ballot))
-  row.setProposal(proposal, "proposal_ballot", "proposal", "proposal_version")
-  return row.mutation(table, key)
+  const row = new PaxosRow(paxos, table, proposal.ballot, proposal, nowSeconds)
+  row.setBallot(PROMISED)
+  row.setProposal(ACCEPTED)
+  return row.mutation(key)
 }
 
 /** The user's update, and that it is committed: one mutation. REQUIRES: the update is not empty. */
 export function commitMutation(schema: Schema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number): Buffer {
-  const row = new PaxosRow(paxosTable(schema), table, proposal.ballot, nowSeconds)
-  row.setProposal(proposal, "most_recent_commit_at", "most_recent_commit", "most_recent_commit_version")
-  for (const name of ["proposal_ballot", "proposal", "proposal_version"]) row.set(name, null)
-  return row.mutation(table, key, proposal.update)
+  const row = new PaxosRow(paxosTable(schema), table, proposal.ballot, proposal, nowSeconds)
+  row.setProposal(COMMITTED)
+  row.remove(ACCEPTED)
+  return row.mutation(key, proposal.update)
 }

@@ -6,8 +6,9 @@
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
-import { type AcceptorState, NO_STATE, type PrepareAnswer, type Proposal, type ProposeAnswer, prepare, propose } from "./acceptor.ts"
+import { type AcceptorState, NO_STATE, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, isUnfinished, prepare, proposalAfter, propose } from "./acceptor.ts"
 import { type Ballot, ballotOfUuid, ballotUuid, isAfter, laterBallot } from "./ballot.ts"
+import { OfferRound } from "./offer-round.ts"
 import { OwnProposals } from "./own-proposals.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 
@@ -53,6 +54,24 @@ describe("an acceptor", () => {
     const overtaken = propose(promisedLater, proposal(8, 2, "a")).state
     expect(propose(overtaken, proposal(5, 1, "a")).answer).toMatchObject({ accepted: false, superseded: true })
     expect(propose(commit(once, proposal(9, 3, "c")), proposal(5, 1, "a")).answer).toMatchObject({ accepted: false, superseded: true })
+  })
+
+  test("accepts an offer when it knows just the same, and declines it for good otherwise", () => {
+    const last = proposal(3, 2, "last")
+    const offer: Offer = { proposal: proposal(5, 1, "a"), committed: last.ballot, digest: value("rows") }
+    const answerOf = (state: AcceptorState, digest: Buffer | null = offer.digest): ProposeAnswer => consider(state, offer, digest).answer
+    const never = { accepted: false, superseded: false }
+    const same = commit(NO_STATE, last)
+    const taken = consider(same, offer, offer.digest).state
+    expect(taken.accepted).toBe(offer.proposal)
+    expect(answerOf(taken, null), "asked again").toMatchObject({ accepted: true })
+    expect(answerOf(commit(taken, proposal(6, 2, "later")))).toMatchObject({ accepted: false, superseded: true })
+    for (const digest of [null, value("other rows")]) expect(answerOf(same, digest)).toMatchObject(never)
+    expect(answerOf(NO_STATE), "it lacks the commit").toMatchObject(never)
+    expect(answerOf(commit(consider(NO_STATE, offer, offer.digest).state, last)), "and gets it before it is asked again").toMatchObject(never)
+    expect(answerOf(commit(same, proposal(4, 2, "of another row")))).toMatchObject(never)
+    expect(answerOf(propose(same, proposal(4, 2, "unfinished")).state)).toMatchObject(never)
+    expect(answerOf(propose(same, proposal(5, 2, "of the same microsecond")).state)).toMatchObject(never)
   })
 
   test("a commit settles proposals up to it, and an older commit changes nothing", () => {
@@ -142,6 +161,7 @@ const QUORUM = 2
 type Packet =
   | { readonly kind: "prepare"; readonly to: number; readonly proposer: number; readonly ballot: Ballot }
   | { readonly kind: "propose"; readonly to: number; readonly proposer: number; readonly proposal: Proposal }
+  | { readonly kind: "offer"; readonly to: number; readonly proposer: number; readonly offer: Offer }
   | { readonly kind: "commit"; readonly to: number; readonly proposal: Proposal }
   | { readonly kind: "promise"; readonly from: number; readonly to: number; readonly ballot: Ballot; readonly answer: PrepareAnswer }
   | { readonly kind: "accepted"; readonly from: number; readonly to: number; readonly ballot: Ballot; readonly answer: ProposeAnswer }
@@ -152,6 +172,9 @@ interface Wish {
   readonly own: OwnProposals
   round: ProposerRound | null
   proposed: Proposal | null
+  offered: OfferRound | null
+  /** The ballot of an offer of which it knew no acceptance. */
+  unconfirmed: Ballot | null
 }
 
 interface Contents {
@@ -163,6 +186,7 @@ interface Contents {
 /** Three acceptors that keep a set of names each, and three proposers that add to it. */
 class World {
   #micros = 0
+  readonly #lastMicros = NODES.map(() => 0)
   #name = 0
   /** In memory, and what a loss of power leaves of it. */
   readonly contents: Contents[] = NODES.map(() => ({ state: NO_STATE, names: new Set() }))
@@ -177,19 +201,44 @@ class World {
   unknown = 0
 
   #wish(): Wish {
-    return { name: `n${this.#name++}`, own: new OwnProposals(), round: null, proposed: null }
+    return { name: `n${this.#name++}`, own: new OwnProposals(), round: null, proposed: null, offered: null, unconfirmed: null }
   }
 
   /** Tries once more, or begins a new wish. */
-  begin(proposer: number, givesUp: boolean): void {
+  begin(proposer: number, givesUp: boolean, offers: boolean, ties: boolean): void {
     const old = this.wishes[proposer] as Wish
-    if (old.round !== null) this.#run(proposer, old.round.expire())
+    const open = old.offered ?? old.round
+    if (open !== null) this.#run(proposer, open.expire())
     if (givesUp) this.#tell(proposer, old.own.areOpen ? null : this.notApplied)
     const wish = this.wishes[proposer] as Wish
-    const ballot = { micros: this.#micros += 1 + (proposer % 2), node: proposer }
+    if (!ties || this.#lastMicros[proposer] === this.#micros) this.#micros += 1 + (proposer % 2)
+    this.#lastMicros[proposer] = this.#micros
+    const ballot = { micros: this.#micros, node: proposer }
+    if (offers && !wish.own.areOpen) return this.#offer(proposer, wish, ballot)
     wish.round = new ProposerRound(ballot, NODES, QUORUM)
     wish.proposed = null
     this.#prepare(proposer, wish.round)
+  }
+
+  #offer(proposer: number, wish: Wish, ballot: Ballot): void {
+    const contents = this.contents[proposer] as Contents
+    const { state, answer } = prepare(contents.state, ballot)
+    this.#sync(proposer, state)
+    if (!answer.promised || isUnfinished(answer)) return
+    const update = `${wish.name}@${ballot.micros}`
+    this.read.set(update, contents.names)
+    wish.proposed = proposalAfter(answer.committed, ballot, 1, value(update))
+    wish.offered = new OfferRound(wish.proposed, proposer, NODES)
+    const offer = { proposal: wish.proposed, committed: answer.committed?.ballot ?? null, digest: digestOf(contents) }
+    for (const to of wish.offered.waiting) this.packets.push({ kind: "offer", to, proposer, offer })
+  }
+
+  #offerAnswered({ from, to, ballot, answer }: Packet & { readonly kind: "accepted" }): void {
+    const { offered, proposed } = this.wishes[to] as Wish
+    if (offered === null || proposed?.ballot !== ballot) return
+    const effect = offered.answered(from, answer)
+    if (effect === "confirmed") this.packets.push({ kind: "propose", to, proposer: to, proposal: proposed })
+    else if (effect !== null) this.#run(to, effect)
   }
 
   #prepare(proposer: number, { ballot, waiting }: ProposerRound): void {
@@ -234,17 +283,27 @@ class World {
         this.packets.push({ kind: "accepted", from: packet.to, to: packet.proposer, ballot: packet.proposal.ballot, answer })
         break
       }
+      case "offer": {
+        const contents = this.contents[packet.to] as Contents
+        const { state, answer } = consider(contents.state, packet.offer, digestOf(contents))
+        this.#sync(packet.to, state)
+        this.packets.push({ kind: "accepted", from: packet.to, to: packet.proposer, ballot: packet.offer.proposal.ballot, answer })
+        break
+      }
       case "commit":
         this.#commit(packet.to, packet.proposal)
         break
       case "promise":
       case "accepted": {
-        const { round, own } = this.wishes[packet.to] as Wish
+        if (packet.kind === "accepted") this.#offerAnswered(packet)
+        const { round, own, unconfirmed } = this.wishes[packet.to] as Wish
         if (round === null || round.ballot.micros !== packet.ballot.micros) return
         const effect = packet.kind === "promise" ? round.prepared(packet.from, packet.answer) : round.proposed(packet.from, packet.answer)
         if (effect === null) return
-        const fate = packet.kind === "promise" ? own.fate(round.committed) : "not decided"
-        // Lineages are longer than these histories: who asks is always told.
+        const fate = packet.kind === "promise" ? own.fate(round.committed, round.unfinished) : "not decided"
+        const isNamed = unconfirmed !== null && [round.committed, round.unfinished].some((told) => told?.lineage.includes(unconfirmed.micros))
+        if (fate === "overtaken" && isNamed) return this.#tell(packet.to, null)
+        // Lineages are longer than these histories: whoever else asks is always told.
         expect(fate).not.toBe("overtaken")
         if (fate !== "not decided") this.#tell(packet.to, this.applied)
         else this.#run(packet.to, effect)
@@ -261,6 +320,8 @@ class World {
   #run(proposer: number, effect: Effect): void {
     const wish = this.wishes[proposer] as Wish
     const round = wish.round as ProposerRound
+    const isOffer = wish.offered !== null
+    wish.offered = null
     switch (effect.kind) {
       case "repair":
         for (const node of effect.nodes) this.#commit(node, effect.commit)
@@ -286,7 +347,9 @@ class World {
         wish.round = null
         break
       case "uncertain":
-        wish.own.add(effect.proposal, effect.accepted)
+        if (isOffer && effect.accepted === 0) wish.unconfirmed = effect.proposal.ballot
+        if (isOffer) wish.own.addOffer(effect.proposal, effect.accepted)
+        else wish.own.add(effect.proposal, effect.accepted)
         wish.round = null
         break
       case "contended":
@@ -312,18 +375,22 @@ class World {
   }
 }
 
+function digestOf({ names }: Contents): Buffer {
+  return value([...names].toSorted().join())
+}
+
 /** Behind the name stands the first ballot, as in the timestamps of a real update. */
 function nameOf({ update }: Proposal): string {
   return update.toString().split("@")[0] as string
 }
 
-test("laws 1 and 2: lost, repeated and reordered messages", () => {
+test.each([false, true])("laws 1 and 2: lost, repeated and reordered messages; with offers, and ballots of one microsecond: %s", (offers) => {
   const told = { decisions: 0, applied: 0, notApplied: 0, unknown: 0 }
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat({ max: 99 }), fc.nat({ max: 1000 })), { minLength: 50, maxLength: 600, size: "max" }), (steps) => {
       const world = new World()
       for (const [choice, index] of steps) {
-        if (choice < 4 || world.packets.length === 0) world.begin(index % 3, choice < 1)
+        if (choice < 4 || world.packets.length === 0) world.begin(index % 3, choice < 1, offers && index % 4 > 0, offers && index % 5 < 2)
         else if (choice < 7) world.askAgain(index % 3)
         else if (choice < 8) world.powerLoss(index % 3)
         else {

@@ -12,7 +12,7 @@
 // 3. A proposal of our own that some may have accepted, but no quorum that is known, is uncertain: another proposer may finish
 //    it. One that nobody accepted never will be.
 import { type Ballot, isAfter, laterBallot } from "./ballot.ts"
-import { type PrepareAnswer, type Proposal, type ProposeAnswer, proposalAfter } from "./acceptor.ts"
+import { type PrepareAnswer, type Proposal, type ProposeAnswer, isUnfinished, proposalAfter } from "./acceptor.ts"
 
 export type Effect =
   /** Tell these nodes the commit, then ask for promises again. */
@@ -37,6 +37,7 @@ export class ProposerRound {
   #phase: "preparing" | "finishing" | "ready" | "proposing" | "over" = "preparing"
   #proposal: Proposal | null = null
   #committed: Proposal | null = null
+  #unfinished: Proposal | null = null
   #newest: Ballot | null = null
   readonly #answered = new Set<number>()
   #accepted = 0
@@ -57,6 +58,10 @@ export class ProposerRound {
   /** The last commit that a quorum of promises told of. */
   get committed(): Proposal | null {
     return this.#committed
+  }
+  /** What this round finishes, with the ballot under which it was found. */
+  get unfinished(): Proposal | null {
+    return this.#unfinished
   }
 
   prepared(from: number, answer: PrepareAnswer): Effect | null {
@@ -110,7 +115,8 @@ export class ProposerRound {
     }
     this.#committed = committed
     // Whoever proposed it first has seen to the last commit.
-    if (accepted !== null && accepted.update.length > 0 && isAfter(accepted.ballot, committed?.ballot ?? null)) {
+    if (accepted !== null && isUnfinished({ accepted, committed })) {
+      this.#unfinished = accepted
       return this.#propose({ ...accepted, ballot: this.ballot }, "finishing")
     }
     const behind = committed === null ? [] : this.#behind(committed)

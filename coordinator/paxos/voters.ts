@@ -1,27 +1,25 @@
 // Who has a vote on the conditional updates of a partition.
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import { tokenOf } from "../../data/token.ts"
-import type { Placement } from "../../data/topology.ts"
-import type { Buffer } from "../../runtime/pure.ts"
+import type { Placement, Token } from "../../data/topology.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
+import { OFFER_MAJORITY } from "./offer-round.ts"
 
 export interface Participants {
   readonly contacts: readonly number[]
   readonly required: number
 }
 
-interface Voting {
+export interface Voting {
   readonly table: TableSchema
-  readonly key: Buffer
+  readonly token: Token
   readonly serial: Consistency
   /** Of the commit; null: a read. */
   readonly commit: Consistency | null
 }
 
-export function placementOf(view: ClusterView, { table, key }: Pick<Voting, "table" | "key">): Placement {
-  const token = tokenOf(key)
+export function placementOf(view: ClusterView, { table, token }: Voting): Placement {
   return view.snapshot().placement(table.keyspace, token.high, token.low)
 }
 
@@ -46,8 +44,20 @@ export function isAlone(view: ClusterView, attempt: Voting): boolean {
   return commit === null || (commit !== CONSISTENCY.eachQuorum && view.requiredForWrite(table.keyspace, commit) === 1)
 }
 
+/** This node and any other participant are a majority, and enough for a read; and the range does not move. */
+export function mayOffer(view: ClusterView, attempt: Voting, { contacts, required }: Participants): boolean {
+  if (required !== OFFER_MAJORITY || !contacts.includes(view.self)) return false
+  const { read, next, write } = placementOf(view, attempt)
+  return write.every((node) => read.includes(node) && next.includes(node)) && view.requiredForRead(attempt.table.keyspace, quorumOf(attempt.serial)) <= required
+}
+
+/** The level of plain reads and writes that asks as many as a serial one. */
+export function quorumOf(serial: Consistency): Consistency {
+  return serial === CONSISTENCY.localSerial ? CONSISTENCY.localQuorum : CONSISTENCY.quorum
+}
+
 /** Since which epoch the partition has its owners. */
-export function ownedSince(view: ClusterView, attempt: Pick<Voting, "table" | "key">): number {
+export function ownedSince(view: ClusterView, attempt: Voting): number {
   return placementOf(view, attempt).since
 }
 

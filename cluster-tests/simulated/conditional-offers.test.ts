@@ -1,0 +1,226 @@
+// Conditional updates in one round trip, and in one turn: a test for each rule of docs/decisions/0068-offers.md that needs a cluster.
+import { afterEach, expect, test, vi } from "vitest"
+import { readHead } from "../../coordinator/paxos/paxos-codec.ts"
+import { loadState, paxosTable } from "../../coordinator/paxos/paxos-table.ts"
+import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
+import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
+import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
+import { rowsCommand } from "../../cql/writes/existing-rows.ts"
+import { ByteReader } from "../../data/bytes.ts"
+import { tokenOf } from "../../data/token.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { CALM, SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+
+const KEY = Buffer.from("k")
+const INSERT = "INSERT INTO ks.t (k, v) VALUES ('k', 1) IF NOT EXISTS"
+
+afterEach(() => void vi.restoreAllMocks())
+
+const replication = (factor: number): string => `KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
+
+async function start(nodes = 3, factor = nodes): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: { keyspaces: [], nextTableId: 1000 } })
+  await cluster.wait(cluster.client(1).query(`CREATE ${replication(factor)}`))
+  await cluster.wait(cluster.client(1).query("CREATE TABLE ks.t (k text PRIMARY KEY, v int, l list<int>)"))
+  return cluster
+}
+
+/** Whether it was applied, or the class of the error. */
+async function told(cluster: SimulatedCluster, node: number, text = INSERT): Promise<boolean | string> {
+  try {
+    return (await cluster.client(node).query(text, { consistency: CONSISTENCY.quorum })).rows[0]?.[0]?.[0] === 1
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error
+    return error.constructor.name
+  }
+}
+
+/** `kind`: the name of the verb, or "offer". Gives what arrives; null: nothing. */
+type Meddle = (kind: string, bytes: Uint8Array, from: number, to: number) => Uint8Array | null
+
+/** The kinds of all messages about data from now on. */
+function listen(meddle: Meddle = (_kind, bytes) => bytes): string[] {
+  const kinds: string[] = []
+  const { send } = SimulatedNetwork.prototype
+  vi.spyOn(SimulatedNetwork.prototype, "send").mockImplementation(function (this: SimulatedNetwork, to, lane, bytes) {
+    const [name = "", verb = 0] = Object.entries(VERB).find(([, number]) => number === bytes[0]) ?? []
+    const kind = verb === VERB.paxosPrepare && headOf(bytes).length < bytes.length ? "offer" : name
+    if (verb < VERB.view) kinds.push(kind)
+    const arriving = meddle(kind, bytes, this.self, to)
+    return arriving === null || send.call(this, to, lane, arriving)
+  })
+  return kinds
+}
+
+function headOf(prepare: Uint8Array): Uint8Array {
+  const reader = new ByteReader(prepare, ENVELOPE_SIZE)
+  readHead(reader)
+  return prepare.subarray(0, reader.at)
+}
+
+/** Of the commit log alone. */
+function slowSyncs(cluster: SimulatedCluster, node: number, delayMs: number): void {
+  const { store, process: { clock } } = cluster.node(node)
+  const onDurable = store.onDurable.bind(store)
+  vi.spyOn(store, "onDurable").mockImplementation((position, done) => void clock.after(delayMs, () => onDurable(position, done)))
+}
+
+function waits(cluster: SimulatedCluster, work: Promise<unknown>, forMs: number): Promise<boolean> {
+  return cluster.wait(Promise.race([work.then(() => false), cluster.simulation.clock.sleep(forMs).then(() => true)]))
+}
+
+function owners(cluster: SimulatedCluster): readonly [number, number] {
+  const { high, low } = tokenOf(KEY)
+  return cluster.node(1).metadata.current().placement("ks", high, low).read as [number, number]
+}
+
+test("one round trip decides: an update, a condition that does not hold, a serial read", async () => {
+  const cluster = await start()
+  const kinds = listen()
+  const sentFor = async (work: Promise<unknown>): Promise<string[]> => {
+    await cluster.wait(work)
+    await cluster.sleep(50)
+    return kinds.splice(0).toSorted()
+  }
+  const trip = ["offer", "offer", "paxosAccept", "paxosAccept"]
+  expect(await sentFor(told(cluster, 1))).toEqual([...trip, "write", "write", "writeAck", "writeAck"])
+  expect(await sentFor(told(cluster, 2))).toEqual(trip)
+  expect(await sentFor(cluster.client(3).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))).toEqual(trip)
+})
+
+test.each([[INSERT, false], ["UPDATE ks.t SET l[0] = 2 WHERE k = 'k' IF v = null", true]])("the proposer has missed a plain write: %s", async (text, applied) => {
+  const cluster = await start()
+  listen((kind, bytes, _from, to) => (kind === "write" && to === 1 ? null : bytes))
+  await cluster.wait(told(cluster, 2, "INSERT INTO ks.t (k, l) VALUES ('k', [1])"))
+  expect(await cluster.wait(told(cluster, 1, text))).toBe(applied)
+})
+
+test("the proposer has accepted an update of which the other replica knows nothing", async () => {
+  const cluster = await start()
+  listen((kind, bytes, from, to) => (from === 2 && (kind === "write" || to === 3) ? null : bytes))
+  void told(cluster, 2)
+  await cluster.sleep(50)
+  cluster.kill(2)
+  expect(await cluster.wait(told(cluster, 1))).toBe(false)
+})
+
+test("nothing is offered under a ballot that the proposer's own acceptor refuses", async () => {
+  const cluster = await start()
+  cluster.node(2).process.clock.skewMicros = 60e6
+  await cluster.wait(told(cluster, 2))
+  await cluster.sleep(50)
+  const kinds = listen()
+  expect(await cluster.wait(told(cluster, 1))).toBe(false)
+  expect(kinds).not.toContain("offer")
+})
+
+test("nothing is offered before the proposer's promise is durable; the others decide when that takes long", async () => {
+  const cluster = await start()
+  const kinds = listen()
+  slowSyncs(cluster, 1, 60_000)
+  expect(await cluster.wait(told(cluster, 1))).toBe(true)
+  expect(kinds).not.toContain("offer")
+})
+
+test("an offer that was lost is not taken for another node's update of the same microsecond", async () => {
+  const cluster = await start()
+  listen((kind, bytes, from) => (kind === "offer" && from === 1 ? null : bytes))
+  const micros = cluster.node(1).process.clock.nowMicros()
+  for (const node of [1, 2]) vi.spyOn(cluster.node(node).coordinator.timestamps, "nextMicros").mockReturnValue(micros)
+  expect(await cluster.wait(Promise.all([told(cluster, 1), told(cluster, 2)]))).toEqual(["CasWriteUnknownError", true])
+})
+
+test("an offer whose answers were all lost is found again by its ballot", async () => {
+  const cluster = await start()
+  const kinds: string[] = listen((kind, bytes) => (kind === "paxosAccept" && !kinds.includes("paxosPrepare") ? null : bytes))
+  expect(await cluster.wait(told(cluster, 1))).toBe(true)
+})
+
+test.each([[[3]], [[2, 3]]])("nodes %j read only the head of an offer, as earlier releases do, and links are slow", async (earlier) => {
+  const cluster = await start()
+  cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 550, delayMaxMs: 550 }
+  const kinds = listen((kind, bytes, _from, to) => (kind === "offer" && earlier.includes(to) ? headOf(bytes) : bytes))
+  expect(await cluster.wait(told(cluster, 1))).toBe(true)
+  expect(kinds.includes("paxosPropose")).toBe(earlier.length === 2)
+  expect(await cluster.wait(told(cluster, 1))).toBe(false)
+})
+
+test("each replica reads its state, and then its rows", async () => {
+  const cluster = await start()
+  const reads = [1, 2].map((node) => vi.spyOn(cluster.node(node).store, "read"))
+  await cluster.wait(told(cluster, 1))
+  for (const { mock } of reads) expect(mock.calls.slice(0, 2).map(([{ table }]) => table.name)).toEqual(["paxos", "t"])
+})
+
+test("the round after an offer has a later ballot", async () => {
+  const cluster = await start()
+  const micros = { offer: 0, paxosPropose: 0 }
+  listen((kind, bytes) => {
+    if (kind === "offer" || kind === "paxosPropose") micros[kind] = readHead(new ByteReader(bytes, ENVELOPE_SIZE)).ballot.micros
+    return kind === "offer" ? headOf(bytes) : bytes
+  })
+  await cluster.wait(told(cluster, 1))
+  expect(micros.paxosPropose).toBeGreaterThan(micros.offer)
+})
+
+test("who is silent is not waited for long when the other has declined", async () => {
+  const cluster = await start()
+  listen((kind, bytes, _from, to) => (to === 3 ? null : kind === "offer" ? headOf(bytes) : bytes))
+  const answer = told(cluster, 1)
+  expect(await waits(cluster, answer, 500)).toBe(false)
+  expect(await answer).toBe(true)
+})
+
+test.each([["of five replicas", 5, 5], ["by a node that is no replica", 3, 2]])("nothing is offered %s", async (_name, nodes, factor) => {
+  const cluster = await start(nodes, factor)
+  const kinds = listen()
+  expect(await cluster.wait(told(cluster, [1, 2, 3].find((node) => !owners(cluster).includes(node)) ?? 1))).toBe(true)
+  expect(kinds).not.toContain("offer")
+})
+
+test("nothing is offered while the range moves", async () => {
+  const cluster = await start(2, 1)
+  const [owner] = owners(cluster)
+  const kinds = listen((kind, bytes) => (kind === "read" ? null : bytes))
+  void told(cluster, 1, `ALTER ${replication(2)}`)
+  await cluster.sleep(200)
+  expect(await cluster.wait(told(cluster, owner))).toBe(true)
+  expect(kinds).toContain("paxosPropose")
+  expect(kinds).not.toContain("offer")
+})
+
+test.each(["before", "after"])("the proposer does not accept its offer when owners change %s it has left", async (when) => {
+  const cluster = await start(3, 2)
+  const [proposer, other] = owners(cluster)
+  // No whole round gets anywhere.
+  const kinds = listen((kind, bytes) => (kind === "paxosPrepare" ? null : bytes))
+  slowSyncs(cluster, when === "before" ? proposer : other, 200)
+  void told(cluster, proposer)
+  await cluster.sleep(20)
+  void told(cluster, 1, `ALTER ${replication(3)}`)
+  await cluster.sleep(500)
+  expect(kinds.includes("paxosAccept")).toBe(when === "after")
+  const { store, metadata } = cluster.node(proposer)
+  expect(loadState(store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), KEY, 0, 0)).toMatchObject({ accepted: null, committed: null })
+})
+
+test("an accepted offer is copied only when it is durable", async () => {
+  const cluster = await start()
+  slowSyncs(cluster, 2, 500)
+  await cluster.wait(told(cluster, 1))
+  const { coordinator, metadata } = cluster.node(3)
+  const command = { ...rowsCommand(paxosTable(metadata.current().schema), KEY, [], 0), isBulk: true as const }
+  const copy = coordinator.readFrom(command, [2], new ResponseWriter())
+  expect(await waits(cluster, copy, 300)).toBe(true)
+  await cluster.wait(copy)
+})
+
+test("the only replica: updates of one partition share a sync, and none is answered before it", async () => {
+  const cluster = await start(1)
+  slowSyncs(cluster, 1, 100)
+  const answers = [1, 2, 3].map(() => told(cluster, 1))
+  expect(await waits(cluster, Promise.race(answers), 90)).toBe(true)
+  expect(await waits(cluster, Promise.all(answers), 90)).toBe(false)
+  expect(await Promise.all(answers)).toEqual([true, false, false])
+})

@@ -1,0 +1,50 @@
+// How conditional updates wait: not for ever, and not at all for what is done at once.
+import type { RequestError } from "../../cql/errors.ts"
+import { type Maybe, isPromise } from "../../runtime/pure.ts"
+import type { Completion } from "../requests/coordinator.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { InFlight, RequestTable } from "../requests/request-table.ts"
+
+/** True: everything that was read or written here until now is on the disk. False: that takes longer than a write may. */
+export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: RequestTable): Promise<boolean> {
+  return new Promise((resolve) => {
+    const waiting: InFlight = { requestId: 0, expire: () => resolve(false) }
+    requests.add(waiting, timeouts.writeMs)
+    store.onDurable(store.lastPosition(), () => {
+      if (waiting.requestId === 0) return
+      requests.remove(waiting)
+      resolve(true)
+    })
+  })
+}
+
+/** Settles as `work` does, or resolves with null when that takes longer. */
+export function within<T>(requests: RequestTable, patienceMs: number, work: Promise<T>): Promise<T | null> {
+  return new Promise((resolve, reject) => {
+    const waiting: InFlight = { requestId: 0, expire: () => resolve(null) }
+    requests.add(waiting, patienceMs)
+    const ending = <V>(settle: (value: V) => void) => (value: V): void => {
+      if (waiting.requestId !== 0) requests.remove(waiting)
+      settle(value)
+    }
+    work.then(ending(resolve), ending(reject))
+  })
+}
+
+export function andThen<T, U>(value: Maybe<T>, goOn: (value: T) => Maybe<U>): Maybe<U> {
+  return isPromise(value) ? value.then(goOn) : goOn(value)
+}
+
+/** Nothing when it has ended well before `start` returns. */
+export function completed(start: (completion: Completion) => void): Maybe<void> {
+  let outcome: RequestError | null | undefined
+  let done = (error: RequestError | null): void => {
+    outcome = error
+  }
+  start({ done: (error) => done(error) })
+  if (outcome === null) return
+  return new Promise((resolve, reject) => {
+    done = (error) => (error === null ? resolve() : reject(error))
+    if (outcome !== undefined) done(outcome)
+  })
+}
