@@ -2,31 +2,23 @@
 // cluster. CPU per request of the three processes together is the figure; they share the machine with the load.
 //
 //   npm run bench -- cluster [--only write,view1] [--shapes 3x32] [--seconds 5] [--rounds 1] [--keys 200000] [--profile DIRECTORY] [--address A]
+//     [--nodes 3] [--copies 3]
 //
 // A shape of 3x32 is 3 connections to each node with 32 requests in flight on each. Views follow writes: what is still owed when
 // the load ends is waited for, and its CPU time counts ("settled us"), or a faster answer would look like less work.
 import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
+import { type Workload, choose } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
 import { type ServerProcess, startNode } from "./server-process.ts"
 
-const NODES = 3
 const QUORUM = 4
 const TEXTS = Array.from({ length: 5 }, () => "b34").join(",")
 const INSERT = "(pk, ck, c0, c1, c2, c3, c4) VALUES (?, ?, ?, ?, ?, ?, ?)"
 const SHAPES = ["3x128", "3x32"]
 const ADMIN_PORT = 7199
-
-interface Workload {
-  readonly name: string
-  readonly query: string
-  readonly values: string
-  readonly shapes: readonly string[]
-  /** Loaded before, once. */
-  readonly fill?: { readonly query: string; readonly values: string; readonly count: number }
-}
 
 function workloads(keys: number): Workload[] {
   const moving = `k${keys}`
@@ -46,7 +38,6 @@ function workloads(keys: number): Workload[] {
 }
 
 const SCHEMA = [
-  "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
   "CREATE TABLE bench.rows (pk text, ck int, c0 text, c1 text, c2 text, c3 text, c4 text, PRIMARY KEY (pk, ck))",
   ...["one", "three"].map((name) => `CREATE TABLE bench.${name} (pk text PRIMARY KEY, k1 text, k2 text, k3 text, c0 text, c1 text, c2 text)`),
   ...["one k1", "three k1", "three k2", "three k3"].map((view) => {
@@ -68,18 +59,19 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
     options: {
       only: { type: "string" }, shapes: { type: "string" }, seconds: { type: "string", default: "5" }, rounds: { type: "string", default: "1" }, keys: { type: "string", default: "200000" },
       profile: { type: "string" }, address: { type: "string", default: "127.0.84.1" },
+      nodes: { type: "string", default: "3" }, copies: { type: "string", default: "3" },
     },
   })
   const nodes: ServerProcess[] = []
   const figures: ClusterFigure[] = []
   try {
-    for (let index = 0; index < NODES; index++) nodes.push(await startNode(addressAfter(values.address, index), values.profile ?? null, [...(index === 0 ? ["--begin"] : []), "--seeds", `${values.address}:7000`, "--rack", `r${index + 1}`]))
-    await createSchema(nodes[0]!)
-    const chosen = workloads(Number(values.keys)).filter(({ name }) => values.only === undefined || values.only.split(",").includes(name))
+    for (let index = 0; index < Number(values.nodes); index++) nodes.push(await startNode(addressAfter(values.address, index), values.profile ?? null, [...(index === 0 ? ["--begin"] : []), "--seeds", `${values.address}:7000`, "--rack", `r${index + 1}`]))
+    await createSchema(nodes[0]!, Number(values.copies))
+    const chosen = choose(workloads(Number(values.keys)), values.only?.split(","))
     for (let round = 0; round < Number(values.rounds); round++) {
       for (const workload of chosen) {
-        if (round === 0 && workload.fill !== undefined) await runLoad({ ...target(nodes), ...workload.fill, connections: NODES, outstanding: 64, seconds: 0, warmSeconds: 0, consistency: QUORUM })
-        for (const shape of workload.shapes.filter((each) => values.shapes === undefined || values.shapes.split(",").includes(each))) {
+        if (round === 0 && workload.fill !== undefined) await runLoad({ ...target(nodes), ...workload.fill, connections: nodes.length, outstanding: 64, seconds: 0, warmSeconds: 0, consistency: QUORUM })
+        for (const shape of values.shapes?.split(",") ?? workload.shapes) {
           figures.push(await measure(nodes, workload, shape, Number(values.seconds)))
         }
       }
@@ -93,7 +85,7 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
 
 async function measure(nodes: readonly ServerProcess[], workload: Workload, shape: string, seconds: number): Promise<ClusterFigure> {
   const [perNode, outstanding] = shape.split("x").map(Number) as [number, number]
-  const load = { ...target(nodes), query: workload.query, values: workload.values, connections: perNode * NODES, outstanding, consistency: QUORUM }
+  const load = { ...target(nodes), query: workload.query, values: workload.values, connections: perNode * nodes.length, outstanding, consistency: QUORUM }
   // Warmed apart, so that what is owed after the load belongs to the load.
   await runLoad({ ...load, seconds: Math.min(2, seconds), warmSeconds: 0 })
   await untilNothingIsOwed(nodes)
@@ -123,8 +115,9 @@ export function allCpuUs(nodes: readonly ServerProcess[]): number {
   return nodes.reduce((sum, { pid }) => sum + cpuTime(pid).allUs, 0)
 }
 
-async function createSchema(node: ServerProcess): Promise<void> {
+async function createSchema(node: ServerProcess, copies: number): Promise<void> {
   const connection = await CqlConnection.connect(node.address, node.port)
+  await connection.query(`CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${copies}}`)
   for (const statement of SCHEMA) await connection.query(statement)
   connection.close()
 }

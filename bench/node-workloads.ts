@@ -7,6 +7,8 @@ export interface Workload extends Statement, Pick<Load, "inTurnWith"> {
   readonly shapes: readonly string[]
   /** Loaded before, once. */
   readonly fill?: Fill
+  /** Loaded behind `fill`, when that has been flushed. */
+  readonly afterFlush?: Fill
 }
 
 export interface Fill extends Statement {
@@ -46,6 +48,21 @@ export function workloads(keys: number): Workload[] {
     { name: "view1", query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)", values: `${moving},${moving},b34,b34,b34`, shapes: ["8x128", "8x16"] },
     { name: "view3", query: "INSERT INTO bench.three (pk, k1, k2, k3, c0, c1) VALUES (?, ?, ?, ?, ?, ?)", values: `${moving},${moving},${moving},${moving},b34,b34`, shapes: ["8x128", "8x16"] },
   ]
+}
+
+/** Slices of which an SSTable has all rows, and the memtable 63 in 100 again. */
+export function mergedSlice(): Workload {
+  const slice = choose(workloads(1), ["slice"])[0] as Required<Workload>
+  return { ...slice, name: "merged-slice", afterFlush: { ...slice.fill, count: SLICE_ROWS * SLICE_PARTITIONS } }
+}
+
+/** All, unless some are named. Throws on a name that none has. */
+export function choose(all: readonly Workload[], names: readonly string[] | undefined): readonly Workload[] {
+  return names?.map((wanted) => {
+    const workload = all.find(({ name }) => name === wanted)
+    if (workload === undefined) throw new Error(`no workload ${wanted}; there are ${all.map(({ name }) => name).join(", ")}`)
+    return workload
+  }) ?? all
 }
 
 export const SCHEMA: readonly string[] = [

@@ -16,10 +16,10 @@
 // several flushes and a compaction.
 import { parseArgs } from "node:util"
 import { type LoadResult, runLoad } from "./load.ts"
-import { SCHEMA, type Workload, workloads } from "./node-workloads.ts"
+import { SCHEMA, type Workload, choose, mergedSlice, workloads } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, flush, runningServer, startBareServer, startNode } from "./server-process.ts"
 import { benchSustained } from "./sustained.ts"
 
 export interface NodeFigure extends LoadResult {
@@ -47,7 +47,9 @@ const OPTIONS = {
 export async function benchNode(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const only = values.only?.split(",") ?? null
-  const chosen = workloads(Number(values.keys)).filter(({ name }) => only === null || only.includes(name))
+  // Only a node that was started here can be told to flush.
+  const flushing = values.peer === undefined && values.port === undefined ? [mergedSlice()] : []
+  const chosen = choose([...workloads(Number(values.keys)), ...flushing], only?.filter((name) => name !== "sustained"))
   const shapes = values.shapes?.split(",") ?? null
   const rate: Rate = { share: numberOf(values["rate-of"]), perSecond: numberOf(values.rate) }
   if (chosen.length > 0) {
@@ -85,7 +87,7 @@ class NodeBench {
     for (const server of servers) await createBenchKeyspace(server, SCHEMA)
     for (let round = 0; round < rounds; round++) {
       for (const workload of chosen) {
-        if (round === 0 && workload.fill !== undefined) for (const server of servers) await runLoad({ ...server.target, ...workload.fill, connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
+        if (round === 0) for (const server of servers) await fillFor(workload, server)
         for (const shape of workload.shapes) if (shapes === null || shapes.includes(shape)) await this.#measure(workload, shape, round)
       }
     }
@@ -120,6 +122,14 @@ class NodeBench {
 
 function numberOf(text: string | undefined): number | null {
   return text === undefined ? null : Number(text)
+}
+
+async function fillFor({ fill, afterFlush }: Workload, { target }: ServerProcess): Promise<void> {
+  const load = { ...target, connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 }
+  if (fill !== undefined) await runLoad({ ...load, ...fill })
+  if (afterFlush === undefined) return
+  await flush(target.address)
+  await runLoad({ ...load, ...afterFlush })
 }
 
 function summary(figures: readonly NodeFigure[], hasPeer: boolean): Record<string, string | number | null>[] {

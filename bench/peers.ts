@@ -13,7 +13,7 @@ import { parseArgs } from "node:util"
 import { CASSANDRA_VERSION, Cassandra } from "../cluster-tests/oracle/cassandra.ts"
 import { barChart } from "./bar-chart.ts"
 import { type Load, type LoadResult, runLoad } from "./load.ts"
-import { MORE_SCHEMA, SCHEMA, type Workload, moreWorkloads, workloads } from "./node-workloads.ts"
+import { MORE_SCHEMA, SCHEMA, type Workload, choose, moreWorkloads, workloads } from "./node-workloads.ts"
 import { median, printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode } from "./server-process.ts"
 
@@ -37,7 +37,7 @@ type Figure = Awaited<ReturnType<typeof compare>>
 export async function benchPeers(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const keys = Number(values.keys)
-  const chosen = choose([...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))], values.only)
+  const chosen = choose([...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))], values.only?.split(","))
   const caption = circumstances(values.heap)
   const seconds = Number(values.seconds)
   const figures: Figure[] = []
@@ -58,14 +58,6 @@ export async function benchPeers(args: readonly string[]): Promise<void> {
     label: `${figure.workload}${figure.warm === "yes" ? "" : " (not warm)"}`, values: SERIES.map((series) => figure[series]),
   }))
   writeFileSync(values.chart, barChart(["Requests per second; each workload has its own scale", ...caption], SERIES, groups))
-}
-
-function choose(all: readonly Workload[], only: string | undefined): readonly Workload[] {
-  return only?.split(",").map((wanted) => {
-    const workload = all.find(({ name }) => name === wanted)
-    if (workload === undefined) throw new Error(`no workload ${wanted}; there are ${all.map(({ name }) => name).join(", ")}`)
-    return workload
-  }) ?? all
 }
 
 async function withServers(heap: string, run: (servers: Servers) => Promise<void>): Promise<void> {

@@ -5,9 +5,8 @@
 //
 // So many rows are really written. Their largest SSTable is then linked under new numbers until the table has the size, so the disk
 // needs no room for it. Each link is opened as a file of its own; all are in the page cache, as after a restart of the process alone.
-import { execFile } from "node:child_process"
 import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs"
-import { parseArgs, promisify } from "node:util"
+import { parseArgs } from "node:util"
 import { sstablePath } from "../storage/directory/data-directory.ts"
 import { decode, encode, withTable } from "../storage/directory/manifest.ts"
 import { CqlConnection } from "./cql-connection.ts"
@@ -15,7 +14,7 @@ import { runLoad } from "./load.ts"
 import { SCHEMA, rowsInOrder } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
-import { LAUNCHER, type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, flush, startNode } from "./server-process.ts"
 import { inDirectory } from "./storage-measure.ts"
 
 const OPTIONS = {
@@ -42,7 +41,7 @@ export async function benchRestart(args: readonly string[]): Promise<void> {
     try {
       await createBenchKeyspace(server, [...SCHEMA, NOT_COMPACTED])
       await write(values.rows)
-      await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", values.address, "flush"])
+      await flush(values.address)
       await server.stop()
       console.log(`${values.gigabytes} GB in ${addLinks(`${directory}/data`, Number(values.gigabytes) * 1e9)} SSTables`)
       const clean = await restart("a clean stop")

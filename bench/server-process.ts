@@ -1,13 +1,14 @@
 // A server to measure, as a process of its own.
-import { type ChildProcess, spawn } from "node:child_process"
+import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
+import { promisify } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import type { Load } from "./load.ts"
 
-export const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
+const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
 const CANNED = fileURLToPath(new URL("protocol-canned.ts", import.meta.url))
 
 export interface ServerProcess {
@@ -85,4 +86,8 @@ async function stop(child: ChildProcess, directory: string | null): Promise<void
     await ended
   }
   if (directory !== null) rmSync(directory, { recursive: true, force: true })
+}
+
+export async function flush(address: string): Promise<void> {
+  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", address, "flush"])
 }

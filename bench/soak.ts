@@ -1,19 +1,21 @@
 // Three writes to one read, as fast as a node takes them, through many flushes and compactions. Ends with code 1 unless throughput
 // holds, memory stays flat, compaction keeps up and no request fails.
 //
-//   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A]
+//   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A] [--filled]
+//
+// --filled writes every key first. Without it the table grows, and ever more reads find a row and must fetch its block.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { DEFAULTS } from "../node/settings/config.ts"
 import { runLoad } from "./load.ts"
-import { SCHEMA, readRow, writeRow } from "./node-workloads.ts"
+import { SCHEMA, readRow, rowsInOrder, writeRow } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
 
 const OPTIONS = {
   periods: { type: "string", default: "10" }, seconds: { type: "string", default: "60" }, keys: { type: "string", default: "20000000" },
-  "memtable-space": { type: "string", default: "64" }, address: { type: "string", default: "127.64.4.1" },
+  "memtable-space": { type: "string", default: "64" }, address: { type: "string", default: "127.64.4.1" }, filled: { type: "boolean" },
 } as const
 const LEAST_THROUGHPUT = 0.85
 /** Of the last period against the one in the middle: until then caches fill. */
@@ -27,6 +29,7 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
   const periods: Awaited<ReturnType<typeof runPeriod>>[] = []
   try {
     await createBenchKeyspace(server, SCHEMA)
+    if (values.filled === true) await runLoad({ ...server.target, ...rowsInOrder(Number(values.keys)), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
     while (periods.length < Number(values.periods)) {
       periods.push(await runPeriod(server, periods.length + 1, Number(values.keys), Number(values.seconds)))
       console.log(JSON.stringify(periods.at(-1)))
