@@ -60,7 +60,8 @@ test("no request fails; schema changes, conditions, repairs and moves work among
     await nodetool(index, "drain")
     await stop(nodes[index]!)
     await start(index, LAUNCHER)
-    await expect.poll(() => client.hosts.values().filter((host) => host.isUp()).length, PATIENT).toBe(3)
+    // The driver forgets the fourth node a second after it has left.
+    await expect.poll(() => client.hosts.values().map((host) => host.isUp()), PATIENT).toEqual([true, true, true])
     for (const [place, host] of client.hosts.values().entries()) {
       await client.execute(`CREATE TABLE ks.t${index}_${place} (k int PRIMARY KEY)`, [], { host })
       expect((await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied()).toBe(place === 0)
