@@ -115,6 +115,18 @@ describe.each([["real", () => real()], ["movable", () => real(new MovableClock()
     expect(order).toEqual([1, 2, 3])
   })
 
+  it("calls again and again until that is cancelled, also from within", async () => {
+    const { clock, until } = create()
+    const counts = { cancelled: 0, kept: 0 }
+    const cancelled = clock.every(2, () => {
+      if (++counts.cancelled === 3) clock.cancel(cancelled)
+    })
+    const kept = clock.every(4, () => counts.kept++)
+    await until(() => counts.kept >= 6)
+    clock.cancel(kept)
+    expect(counts.cancelled).toBe(3)
+  })
+
   it("sleeps", async () => {
     const { clock, until } = create()
     const start = clock.monotonicMs()

@@ -1,6 +1,9 @@
 /** A timer that has been set; pass it to `cancel`. */
 export type Timer = { readonly brand: "timer" }
 
+/** How often an idle node wakes. */
+export const BEAT_MS = 200
+
 /**
  * Time. The only clock in the system.
  * `nowMicros` is wall time and may jump; `monotonicMs` never goes back; neither is comparable across nodes.
@@ -13,6 +16,11 @@ export interface Clock {
   monotonicMs(): number
   /** Calls `fn` once after at least `delayMs`. A pending timer does not keep a process alive. */
   after(delayMs: number, fn: () => void): Timer
+  /**
+   * Calls `fn` about every `periodMs` until it is cancelled, first within one period, and tells it how late the call is. Periods that are
+   * multiples of each other fall together (beats.ts): take a multiple of BEAT_MS.
+   */
+  every(periodMs: number, fn: (lateMs: number) => void): Timer
   cancel(timer: Timer): void
   /** Calls `fn` once the events at hand have been handled (the end of this event-loop turn): where output is flushed. */
   atTurnEnd(fn: () => void): void

@@ -422,6 +422,7 @@ describe("WebSocket network", () => {
     const fast: Clock = {
       nowMicros: () => clock.nowMicros(), monotonicMs: () => clock.monotonicMs(), cancel: (timer) => clock.cancel(timer),
       atTurnEnd: (fn) => clock.atTurnEnd(fn), sleep: (delayMs) => clock.sleep(delayMs / 100), after: (delayMs, fn) => clock.after(delayMs / 100, fn),
+      every: (periodMs, fn) => clock.every(periodMs / 100, fn),
     }
     // A node whose process is stopped: the connection stands, and nothing comes.
     const server = new WebSocketServer({ host: "127.0.0.1", port: 0, autoPong: false })
@@ -438,7 +439,7 @@ describe("WebSocket network", () => {
     node.start()
     await cluster.until(() => dials === 2)
     expect(node.links.slice(0, 2)).toEqual(["2 up", "2 down"])
-    expect(cluster.log.join()).toContain("no answer to 4 pings")
+    expect(cluster.log.join()).toContain("no answer to 2 pings")
     await node.network.stop()
     await new Promise((resolve) => server.close(resolve))
   })

@@ -162,8 +162,9 @@ export class Hints implements HintSink {
 
   /** Delivers from now on. */
   start(deliver: DeliverHint): void {
-    const { disk, clock, metadata, log, diskFailed, pace = NO_PACE } = this.#options
+    const { disk, clock, metadata, log, diskFailed, pace = NO_PACE, intervalMs = INTERVAL_MS } = this.#options
     this.#delivery = new HintDelivery({ disk, clock, metadata, log, diskFailed, deliver, pace, writeOut: () => this.writeOut(), isStopped: () => this.#isHalted })
+    this.#timer = clock.every(intervalMs, () => this.#tick())
     this.#tick()
   }
 
@@ -242,10 +243,7 @@ export class Hints implements HintSink {
   }
 
   #tick(): void {
-    const { clock, intervalMs = INTERVAL_MS } = this.#options
-    if (this.#stopped) return
     for (const peer of this.#peers.values()) this.#begin(peer)
-    this.#timer = clock.after(intervalMs, () => this.#tick())
   }
 
   /** An operator gives the peer's hints up. */

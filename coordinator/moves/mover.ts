@@ -16,7 +16,7 @@ import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import type { CopierDeps, CopyFigures } from "./table-copy.ts"
 
-const LOOK_EVERY_MS = 500
+const LOOK_EVERY_MS = 400
 const RETRY_MS = 1000
 const PAUSE_MS = 50
 const VIEWS_PATIENCE_MS = 30_000
@@ -61,7 +61,8 @@ export class Mover {
 
   start(): void {
     this.#unsubscribe = this.#options.metadata.subscribe(() => this.#look())
-    this.#lookOn()
+    this.#timer = this.#options.clock.every(LOOK_EVERY_MS, () => this.#look())
+    this.#look()
   }
   stop(): void {
     this.#isStopped = true
@@ -72,11 +73,6 @@ export class Mover {
   /** For people: what this node copies, or has copied last, table by table. */
   get copies(): readonly Readonly<CopyFigures>[] {
     return this.#copying?.figures ?? []
-  }
-
-  #lookOn(): void {
-    this.#look()
-    this.#timer = this.#options.clock.after(LOOK_EVERY_MS, () => this.#lookOn())
   }
 
   /** For people: nodes that are down, and that the move waits for as far as this node knows. */

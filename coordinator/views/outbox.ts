@@ -24,7 +24,7 @@ import type { LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Trace } from "../requests/trace.ts"
@@ -39,7 +39,6 @@ import { VersionTimes } from "./version-times.ts"
 
 /** An answer that comes later than this does not count: receivers refuse what is so old (VIEW_MESSAGE_MAX_AGE_MS). */
 const FORGET_AFTER_MS = 90_000
-const SWEEP_INTERVAL_MS = 250
 /** Listing more than this would hold up requests: it hashes a key for each. */
 const MAX_LISTED = 10_000
 /** Parked in one turn. */
@@ -125,10 +124,12 @@ export class Outbox {
   }
 
   start(): void {
-    this.times.note(this.#lastVersion, this.#options.clock.monotonicMs(), this.#overflow.size > 0)
-    this.#timer = this.#options.clock.after(SWEEP_INTERVAL_MS, () => {
+    const { clock } = this.#options
+    const noteTime = (): void => this.times.note(this.#lastVersion, clock.monotonicMs(), this.#overflow.size > 0)
+    noteTime()
+    this.#timer = clock.every(BEAT_MS, () => {
       this.#sweep()
-      if (!this.#stopped) this.start()
+      noteTime()
     })
   }
 
@@ -407,12 +408,13 @@ export class Outbox {
   /** What holds between any two events, for simulations: nobody who must hear of a row is forgotten. Returns how many it looked at. */
   check(): number {
     if (this.#byName.size === 0) return 0
-    const listed = new Set(this.#ready.slice(this.#firstReady))
-    const expected = new Map([...this.#queues].map(([target, queue]) => [target, queue.expected()]))
+    // Made when first asked for: simulations spend a tenth of their time here.
+    let listed: Set<Obligation> | undefined
+    const expected: (Set<Obligation> | undefined)[] = []
     for (const obligation of this.#byName.values()) {
       obligation.check()
-      assert(!obligation.isUnresolved || listed.has(obligation), "what is unresolved is listed")
-      for (const target of obligation.missing) assert(expected.get(target)?.has(obligation) === true, "who is missing will hear of it")
+      if (obligation.isUnresolved) assert((listed ??= new Set(this.#ready.slice(this.#firstReady))).has(obligation), "what is unresolved is listed")
+      for (const target of obligation.missing) assert((expected[target] ??= this.#queues.get(target)?.expected())?.has(obligation) === true, "who is missing will hear of it")
     }
     return this.#byName.size
   }

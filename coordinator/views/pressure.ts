@@ -9,7 +9,7 @@
 // that is down makes no pressure: slowing clients would not help it.
 import { OverloadedError } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { Completion } from "../requests/coordinator.ts"
@@ -17,7 +17,6 @@ import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 
 const THROTTLE_FROM = 0.1
 const LONGEST_DELAY_MS = 500
-const LOOK_MS = 250
 const HEARD_FOR_MS = 1000
 
 export interface ViewPressureOptions {
@@ -54,16 +53,20 @@ export class ViewPressure {
   }
 
   start(): void {
+    this.#timer = this.#options.clock.every(BEAT_MS, () => this.#look())
+    this.#look()
+  }
+  stop(): void {
+    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+  }
+
+  #look(): void {
     const { clock, pending, maxPending } = this.#options
     const own = pending() / maxPending
     if (own > THROTTLE_FROM) this.#tell(own)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < HEARD_FOR_MS)
     this.#level = Math.max(own, ...this.#heard.map(({ level }) => level))
     this.isOn = this.#level > THROTTLE_FROM
-    this.#timer = clock.after(LOOK_MS, () => this.start())
-  }
-  stop(): void {
-    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
   /** How many milliseconds the answer to these writes is to be delayed. Throws OverloadedError. */

@@ -16,8 +16,12 @@ class Bench {
   constructor() {
     const clock = {
       monotonicMs: () => this.nowMs,
-      after: (_delayMs: number, fn: () => void): Timer => {
-        this.#due = fn
+      every: (periodMs: number, fn: (lateMs: number) => void): Timer => {
+        let lastMs = this.nowMs
+        this.#due = () => {
+          fn(this.nowMs - lastMs - periodMs)
+          lastMs = this.nowMs
+        }
         return { brand: "timer" }
       },
     } as Partial<Clock> as Clock

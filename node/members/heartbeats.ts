@@ -12,13 +12,13 @@
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { FailureDetector } from "./failure-detector.ts"
 import type { RaftPulse } from "../raft/raft-messages.ts"
 
-export const HEARTBEAT_INTERVAL_MS = 200
+export const HEARTBEAT_INTERVAL_MS = BEAT_MS
 const PHI_CONVICT_THRESHOLD = 8
 
 export interface HeartbeatEvents {
@@ -49,7 +49,6 @@ export class Heartbeats implements Liveness {
   /** An operator wants the others to take this node for down. */
   isSilent = false
   #timer: Timer | null = null
-  #lastBeatMs = NaN
 
   /** `peers`: every member but this node, at each moment. */
   constructor(router: MessageRouter, clock: Clock, peers: () => Iterable<number>, events: HeartbeatEvents) {
@@ -75,24 +74,20 @@ export class Heartbeats implements Liveness {
   }
 
   start(): void {
-    this.#noticePause()
-    this.beat()
-    this.#timer = this.#clock.after(HEARTBEAT_INTERVAL_MS, () => this.start())
-    for (const peer of this.#peers()) this.#judge(peer)
+    this.#timer ??= this.#clock.every(HEARTBEAT_INTERVAL_MS, (lateMs) => this.#tick(lateMs))
+    this.#tick(0)
   }
 
-  /** Timers run before sockets are read: a node that slept would otherwise find everybody dead. */
-  #noticePause(): void {
-    const nowMs = this.#clock.monotonicMs()
-    const lateMs = nowMs - this.#lastBeatMs - HEARTBEAT_INTERVAL_MS
+  #tick(lateMs: number): void {
+    // Timers run before sockets are read: a node that slept would otherwise find everybody dead.
     if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.forgive(lateMs)
-    this.#lastBeatMs = nowMs
+    this.beat()
+    for (const peer of this.#peers()) this.#judge(peer)
   }
 
   stop(): void {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
     this.#timer = null
-    this.#lastBeatMs = NaN
   }
 
   get isBeating(): boolean {

@@ -3,14 +3,14 @@
 // After each step its output is worked off: saved, then sent. While the disk refuses, nothing is sent that counts on it, and this
 // node does not lead; it tries again until the disk takes it.
 import { kindOfError } from "../../runtime/bugs.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { LogFile } from "./log-file.ts"
 import { Raft } from "./raft.ts"
 import type { RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
 import type { LogRecord } from "./saved-log.ts"
 
-const TICK_MS = 100
+const TICK_MS = BEAT_MS / 2
 const REFUSED_PAUSE_MS = 1000
 /** Long, for slow links: a leader that hears no majority gives up before. */
 const CONFIRM_TICKS = 30
@@ -52,11 +52,15 @@ export class LogReplica<Data> {
 
   /** REQUIRES: messages can be sent. */
   start(): void {
-    this.#timer = this.#options.clock.after(TICK_MS, () => {
-      this.raft.tick()
-      for (const confirmation of this.#confirmations) confirmation.ticks++
-      this.#step()
-      if (!this.#isStopped) this.start()
+    const { clock, random } = this.#options
+    const phaseMs = random.float() * TICK_MS
+    this.#timer = clock.every(BEAT_MS, () => {
+      // Two ticks a beat. Nodes beat together: before an election each ticks at times of its own, or they would stand at once and split the votes.
+      const { isElectionNear } = this.raft
+      for (const delayMs of [phaseMs, phaseMs + TICK_MS]) {
+        if (isElectionNear) clock.after(delayMs, () => this.#tick())
+        else this.#tick()
+      }
     })
     this.#step()
   }
@@ -94,6 +98,13 @@ export class LogReplica<Data> {
       this.#confirmations.add({ term: this.raft.term, round: this.raft.confirm(), ticks: 0, resolve })
       this.#step()
     })
+  }
+
+  #tick(): void {
+    if (this.#isStopped) return
+    this.raft.tick()
+    for (const confirmation of this.#confirmations) confirmation.ticks++
+    this.#step()
   }
 
   #step(): void {

@@ -114,6 +114,9 @@ export class Raft<Data> {
   get canChangeVoters(): boolean {
     return this.isReadyLeader && this.log.votersIndex <= this.#commit
   }
+  get isElectionNear(): boolean {
+    return !this.#isLedWithin(ELECTION_TICKS / 2)
+  }
   get #isVoter(): boolean {
     return this.voters.includes(this.self)
   }
@@ -193,7 +196,7 @@ export class Raft<Data> {
 
   receive(from: number, message: RaftMessage<Data>): void {
     // While a leader is heard nobody needs another: a node that was cut off would only disturb it.
-    if (message.kind === "vote" && this.#isLed) return
+    if (message.kind === "vote" && this.#isLedWithin(ELECTION_TICKS)) return
     // A trial vote is about a term that nobody has begun.
     const isTrial = (message.kind === "vote" && message.isTrial) || (message.kind === "voted" && message.isTrial && message.isGranted)
     if (message.term > this.#term && !isTrial) this.#follow(message.term, 0)
@@ -274,8 +277,8 @@ export class Raft<Data> {
 
   // -- elections
 
-  get #isLed(): boolean {
-    return this.#role === "leader" || (this.#leader !== 0 && this.#tick - this.#leaderHeardAt < ELECTION_TICKS)
+  #isLedWithin(ticks: number): boolean {
+    return this.#role === "leader" || (this.#leader !== 0 && this.#tick - this.#leaderHeardAt < ticks)
   }
 
   /** Also one that an entry takes the vote from, until that is committed: it may be the only one that has the entry. */

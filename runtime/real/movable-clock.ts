@@ -4,6 +4,7 @@
 // - `advancedMs` is time that has passed for the node and for nobody outside. Both times show it, and the timers that were due
 //   meanwhile are called at once, in their order. It never gets less: `monotonicMs` must not go back. Whoever wants the right time
 //   of day again sets `wallMs` to as much less.
+import { Beats } from "../beats.ts"
 import type { Clock, Timer } from "../clock.ts"
 import { assert } from "../pure.ts"
 import { RealClock } from "./real-clock.ts"
@@ -25,6 +26,7 @@ export class MovableClock implements Clock {
   readonly #timers = new Set<MovableTimer>()
   #shiftMicros = 0
   #advancedMs = 0
+  readonly #beats = new Beats(this)
 
   /** REQUIRES: `advancedMs` is not less than before. */
   move(wallMs: number, advancedMs: number): void {
@@ -55,7 +57,11 @@ export class MovableClock implements Clock {
     this.#arm(timer)
     return timer
   }
+  every(periodMs: number, fn: (lateMs: number) => void): Timer {
+    return this.#beats.every(periodMs, fn)
+  }
   cancel(timer: Timer): void {
+    if (this.#beats.cancel(timer)) return
     if (!(timer instanceof MovableTimer) || !this.#timers.delete(timer) || timer.real === null) return
     this.#clock.cancel(timer.real)
   }

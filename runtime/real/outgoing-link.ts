@@ -19,8 +19,8 @@ import { dial } from "./ws-dial.ts"
 const WINDOW_SIZE = 512 * 1024
 const MIN_BACKOFF_MS = 50
 const MAX_BACKOFF_MS = 2000
-const PING_INTERVAL_MS = 1000
-const MAX_MISSED_PINGS = 4
+const PING_INTERVAL_MS = 2000
+const MAX_MISSED_PINGS = 2
 const MAX_SPARE_FRAMES = 16
 
 export interface LinkOptions {
@@ -186,7 +186,7 @@ export class OutgoingLink {
     this.#missedPings = 0
     this.#isUp = true
     this.#counts.successes++
-    this.#pingLater()
+    this.#timer = this.#options.clock.every(PING_INTERVAL_MS, () => this.#ping())
     onLink(peer, true)
   }
 
@@ -215,17 +215,14 @@ export class OutgoingLink {
     this.#timer = this.#options.clock.after(pauseMs, () => this.connect())
   }
 
-  #pingLater(): void {
-    this.#timer = this.#options.clock.after(PING_INTERVAL_MS, () => {
-      if (this.#missedPings >= MAX_MISSED_PINGS) {
-        this.#report(`no answer to ${this.#missedPings} pings`)
-        this.#socket?.terminate()
-        return
-      }
-      this.#missedPings++
-      this.#socket?.ping()
-      this.#pingLater()
-    })
+  #ping(): void {
+    if (this.#missedPings >= MAX_MISSED_PINGS) {
+      this.#report(`no answer to ${this.#missedPings} pings`)
+      this.#socket?.terminate()
+      return
+    }
+    this.#missedPings++
+    this.#socket?.ping()
   }
 
   #flush(): void {

@@ -4,6 +4,7 @@
 // more than `MAX_DRIFT_MS`, because somebody set the clock or the machine slept, the offset is taken anew.
 // Node.js fires a timer early by what the current turn has already used up, so a timer that comes before its time is set again;
 // that also carries delays beyond the 2^31 - 1 ms which `setTimeout` takes.
+import { Beats } from "../beats.ts"
 import type { Clock, Timer } from "../clock.ts"
 
 const MAX_DRIFT_MS = 5
@@ -47,6 +48,7 @@ function offsetMs(): number {
 
 export class RealClock implements Clock {
   #offsetMs = offsetMs()
+  readonly #beats = new Beats(this)
   #turnEnd: (() => void)[] = []
   readonly #runTurnEnd = (): void => {
     const callbacks = this.#turnEnd
@@ -69,8 +71,13 @@ export class RealClock implements Clock {
     return new RealTimer(delayMs, fn)
   }
 
+  every(periodMs: number, fn: (lateMs: number) => void): Timer {
+    return this.#beats.every(periodMs, fn)
+  }
+
   cancel(timer: Timer): void {
     if (timer instanceof RealTimer) timer.clear()
+    else this.#beats.cancel(timer)
   }
 
   atTurnEnd(fn: () => void): void {

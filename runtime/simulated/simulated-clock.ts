@@ -1,4 +1,5 @@
 // One process's view of simulated time. `kill` ends it: none of its timers fires any more.
+import { Beats } from "../beats.ts"
 import type { Clock, Timer } from "../clock.ts"
 import { Scheduler, SIMULATION_START_MICROS } from "./scheduler.ts"
 import type { Owner, RunLimits, ScheduledEvent } from "./scheduler.ts"
@@ -13,12 +14,14 @@ export class SimulatedClock implements Clock, Owner {
   skewMicros: number
   /** For what the process has outside the simulation. */
   onKill: (() => void) | null = null
+  readonly #beats: Beats
   #isAlive = true
   #isPaused = false
 
   constructor(options: { scheduler?: Scheduler; skewMicros?: number } = {}) {
     this.scheduler = options.scheduler ?? new Scheduler()
     this.skewMicros = options.skewMicros ?? 0
+    this.#beats = new Beats(this)
   }
 
   get isAlive(): boolean {
@@ -49,8 +52,13 @@ export class SimulatedClock implements Clock, Owner {
     return timer
   }
 
+  every(periodMs: number, fn: (lateMs: number) => void): Timer {
+    return this.#beats.every(periodMs, fn)
+  }
+
   cancel(timer: Timer): void {
-    ;(timer as SimulatedTimer).event.fn = null
+    if ("event" in timer) (timer as SimulatedTimer).event.fn = null
+    else this.#beats.cancel(timer)
   }
 
   atTurnEnd(fn: () => void): void {

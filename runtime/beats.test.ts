@@ -1,0 +1,43 @@
+import { expect, test } from "vitest"
+import { Scheduler } from "./simulated/scheduler.ts"
+import { SimulatedClock } from "./simulated/simulated-clock.ts"
+
+test("periods that began at different times wake a process together", async () => {
+  const clock = new SimulatedClock()
+  const calls: string[] = []
+  for (const periodMs of [200, 400, 1000]) {
+    clock.every(periodMs, () => calls.push(`${periodMs} at ${clock.monotonicMs()}`))
+    await clock.run(clock.monotonicMs() + 37)
+  }
+  await clock.run(1100)
+  expect(calls).toEqual(["200 at 200", "200 at 400", "400 at 400", "200 at 600", "200 at 800", "400 at 800", "200 at 1000", "1000 at 1000"])
+  expect(clock.scheduler.eventCount).toBe(5)
+})
+
+test("processes beat by the time of day at their start, whatever is done to it later", async () => {
+  const scheduler = new Scheduler()
+  await scheduler.run(70)
+  const [right, ahead] = [new SimulatedClock({ scheduler }), new SimulatedClock({ scheduler, skewMicros: 30_000 })]
+  const times: number[] = []
+  for (const clock of [right, ahead]) clock.every(200, () => times.push(clock.monotonicMs()))
+  right.skewMicros = -3_600_050_000
+  await scheduler.run(450)
+  expect(times).toEqual([170, 200, 370, 400])
+})
+
+test("after a pause there is one call, which says how late it is, and none right behind it", async () => {
+  const clock = new SimulatedClock()
+  const calls: (readonly number[])[] = []
+  clock.every(200, (lateMs) => calls.push([clock.monotonicMs(), lateMs]))
+  clock.isPaused = true
+  await clock.run(990)
+  clock.isPaused = false
+  await clock.run(1300)
+  expect(calls).toEqual([[990, 790], [1200, 0]])
+})
+
+test("nothing is left to wait for when all are cancelled", () => {
+  const clock = new SimulatedClock()
+  for (const timer of [clock.every(200, () => undefined), clock.every(1000, () => undefined)]) clock.cancel(timer)
+  expect(clock.scheduler.nextMicros).toBe(Infinity)
+})
