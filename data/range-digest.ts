@@ -71,7 +71,7 @@ class LeafDigests implements RowSink {
   readonly #leaves: readonly TokenRange[]
   readonly #cut: number
   readonly #found: LeafDigest[] = []
-  readonly #out = new ByteWriter(HASHED_AT_ONCE * 2)
+  readonly #out = new ByteWriter()
   #leaf = 0
   #digest: Buffer = NO_DIGEST
   #rows = 0

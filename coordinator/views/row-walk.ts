@@ -72,7 +72,7 @@ export async function digestRows(store: LocalStore, table: TableSchema, range: T
 }
 
 class DigestSink implements RowSink {
-  readonly #out = new ByteWriter(HASHED_AT_ONCE * 2)
+  readonly #out = new ByteWriter()
   #digest: Buffer = Buffer.alloc(16)
   #key: Buffer = Buffer.alloc(0)
   #tokenLow = 0

@@ -71,7 +71,8 @@ export class TargetQueue {
 
   /** Those that will be heard of here, each as it is now: for `Outbox.check`, since it looks into every batch. */
   expected(): Set<Obligation> {
-    const expected = new Set([...this.#refused, ...this.#reading.keys()])
+    const expected = new Set(this.#refused)
+    for (const obligation of this.#reading.keys()) expected.add(obligation)
     for (let at = this.#first; at < this.#waiting.length; at++) expected.add(this.#waiting[at] as Obligation)
     const add = ({ obligations, versions }: OutboxBatch): void => obligations.forEach((obligation, at) => void (obligation.version === versions[at] && expected.add(obligation)))
     if (this.gathering !== null) add(this.gathering)

@@ -5,8 +5,17 @@ import msgpack from "msgpack-lite"
 export type ControlValue = string | number | boolean | null
 export type ControlMessage = readonly ControlValue[]
 
+/** The package's declarations lack it. */
+interface Encoders {
+  Encoder(): { write(value: unknown): void; read(): Buffer }
+}
+
+/** One for all messages, which it writes one behind the other: `msgpack.encode` allocates 2 KiB for each. */
+const encoder = (msgpack as typeof msgpack & Encoders).Encoder()
+
 export function encodeControl(message: ControlMessage): Buffer {
-  return msgpack.encode(message)
+  encoder.write(message)
+  return encoder.read()
 }
 
 /** Null when the bytes are not a flat array that begins with a text. */

@@ -176,7 +176,8 @@ export class BlockCache {
   }
 
   #nextSlab(size: number): void {
-    const bytes = Math.max(size, this.#slabBytes)
+    // The first slabs are small, each as large as all before: most jobs, and small nodes, need a few blocks only.
+    const bytes = Math.max(size, Math.min(this.#slabBytes, Math.max(this.#bytes, SMALLEST_SLAB_BYTES)))
     const emptied: Slab[] = []
     while (this.#slabs.length > 0 && this.#bytes + bytes > this.#capacityBytes) {
       const oldest = this.#slabs.shift() as Slab

@@ -47,7 +47,7 @@ export class SSTableWriter {
   readonly #statistics: StatisticsCollector
   readonly #large: LargePartitions | null
   /** Stored blocks not yet written. */
-  readonly #out = new ByteWriter(WRITE_BYTES + (64 << 10))
+  readonly #out = new ByteWriter()
   readonly #block = new ByteWriter(16 << 10)
   #entryCount = 0
   #partitionCount = 0
