@@ -170,7 +170,9 @@ export class Expressions {
     const choices = this.#choices
     const first = this.#operand(depth, aggregates)
     const kept = { isDeterministic: first.isDeterministic, isAggregate: first.isAggregate }
-    const kind = choices.one(["list", "set", "tuple"] as const)
+    // One set of a descending column, and Cassandra sorts all sets of that type backwards, in every later world: `remembered-orders`.
+    const isDescending = this.#table?.columns.some((column) => column.reversed && first.fragment.includes(nameOf(column))) === true
+    const kind = choices.one(["list", isDescending && choices.profile.isComparable ? "list" : "set", "tuple"] as const)
     if (kind === "tuple") return { ...kept, fragment: cql`(${first.fragment}, ${first.fragment})`, type: { kind, elements: [first.type, first.type] } }
     const [open, close] = kind === "list" ? ["[", "]"] : ["{", "}"]
     return { ...kept, fragment: cql`${open as string}${first.fragment}, ${first.fragment}${close as string}`, type: { kind, element: first.type, frozen: false } }

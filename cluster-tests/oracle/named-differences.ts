@@ -19,7 +19,7 @@ const WRONG_VALUES = [
   /The floor function starting time/, /The floor .*cannot be computed for the \S+/, /Negative durations are not supported by the floor/, /For time values, the floor/, /The padding argument .*/s,
   /Invalid null value in condition for column .*/, /Unsupported null value for column .*/, /Key may not be empty/, /Key length of /, /Unable to make \w+ from/, /the operation '.*' failed/, /of number zero or less/,
   /Attempted to \w+ an element (on|from) a list which is null/, /Error decoding JSON value for [^:]*/, /Invalid null element in/,
-  /Durations are not allowed inside sets/, /when selecting only static columns/,
+  /Durations are not allowed inside sets/, /when selecting only static columns/, /Batch too large/, /Cannot index value of size/,
 ]
 
 /** Of single cells: an answer may have several kinds of them. */
@@ -47,7 +47,8 @@ const RULES: Readonly<Record<string, Rule>> = {
   "unreadable-values": ({ statement, ours }) => /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(refusalOf(ours)),
   "vector-warnings": ({ ours, theirs }) => theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true && theirs.slice(-ours.length).join("\n") === ours.join("\n"),
   "far-decimals": ({ ours, theirs }) =>
-    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) || refusalOf(theirs).endsWith(" failed: BigInteger would overflow supported range"),
+    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) || / failed: (BigInteger would overflow supported range|Underflow)$/.test(refusalOf(theirs)),
+  "long-clusterings": ({ statement, ours, theirs }) => /^DELETE .* [<>]/s.test(statement) && /Key length of \d+ is longer than maximum of 65535$/.test(refusalOf(ours)) && !refusalOf(theirs),
   "long-messages": isMessageCutElsewhere,
   "first-mistake": isAnotherMistake,
   "element-times": isTimeOfElement,
@@ -61,10 +62,10 @@ const RULES: Readonly<Record<string, Rule>> = {
   "sai-filters": isFilterBesideIndex,
   "sai-addresses": isRangeOfMixedAddresses,
   "sai-empty-values": isSearchOverEmptyValue,
-  "equal-clusterings": isTokenOfKeyForm,
+  "equal-clusterings": (difference) => isTokenOfKeyForm(difference) || isViewOfTwoZeros(difference),
   "readded-under-views": (difference) => isOfReaddedColumn(difference, String.raw`(?=.*TABLE \1 ADD \2 )`, /(?: FROM|INDEX [^(;]*?ON) (t\d+) (?!\((?!"?[kc]\d))/gi),
   "readded-after-compaction": (difference) => isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
-  "lists-beside-conditions": ({ statement, ours, theirs }) => / IF /.test(statement) && statement.includes(";") && ours.at(-1) === "true" && refusalOf(theirs).endsWith(" a list which is null"),
+  "lists-beside-conditions": isListBesideConditions,
   "equal-in-indexes": isSearchForDecimal,
   "nan-bits": (difference) => isPartitionOfNaN(difference) || isViewPartitionOfNaN(difference),
   "readded-user-types": isUserTypeAddedAgain,
@@ -170,7 +171,7 @@ function rowsOnlyHere(difference: Difference): string[] {
 }
 
 /** Undefined: the column is not shown. */
-function cellOf({ ours }: Difference, row: string, name: string): string | undefined {
+function cellOf({ ours }: Pick<Difference, "ours">, row: string, name: string): string | undefined {
   return cellsOf(row)[cellsOf(ours[0]).findIndex((heading) => heading.startsWith(`${unquoted(name)} `))]
 }
 
@@ -201,6 +202,25 @@ function isTokenOfKeyForm(difference: Difference): boolean {
   const key = viewKeyOf(difference)
   const hasForms = columnsWith(difference, String.raw`${WITHIN_TYPE}(?:decimal|tuple|u\d)`).some((name) => /^"?[cr]/i.test(name) && key.includes(name))
   return hasForms && followsFromTokens(difference)
+}
+
+/** Cassandra has shown a zero with an exponent in a column of the view's partition key: here that is the partition of 0. */
+function isViewOfTwoZeros(difference: Difference): boolean {
+  const keys = columnsWith(difference, "decimal").filter((name) => viewKeyOf(difference).includes(name) && concerns(difference, name))
+  const showsZero = ({ theirs }: Answered): boolean =>
+    keys.some((name) => theirs.some((row) => /^0E[+-]\d+$/.test(cellOf({ ours: theirs }, row, name) ?? "")))
+  return isAnsweredByBoth(difference) && [difference, ...difference.history].some(showsZero)
+}
+
+/** Cassandra has not read the row of a list: it refuses, or shows the partition's first row for a condition on static columns. */
+function isListBesideConditions(difference: Difference): boolean {
+  const { statement, ours, theirs } = difference
+  if (!/ IF /.test(statement) || !statement.includes(";")) return false
+  if (ours.at(-1) === "true") return refusalOf(theirs).endsWith(" a list which is null")
+  const readsList = columnsWith(difference, "list<").some((name) => statement.includes(` ${name}[`) || statement.includes(`= ${name} - `))
+  const isKey = (heading: string): boolean => /^(\[|[kcr]\d)/i.test(heading)
+  const statics = columnsWith(difference, STATIC).map(unquoted)
+  return readsList && isNotApplied(ours) && isNotApplied(theirs) && cellsOf(theirs[0]).every((heading) => isKey(heading) || statics.some((name) => heading.startsWith(`${name} `)))
 }
 
 /** The partition key of the view that is read; empty for a table. */
@@ -237,7 +257,7 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
   const distance = Math.abs(Number(ours) - Number(theirs))
   // An average halfway between two whole numbers goes to the even one here.
   if (/avg\(.*\) decimal$/.test(heading) && /^-?\d*[02468]$/.test(ours) && /^-?\d+$/.test(theirs)) return distance === 1
-  if (heading.endsWith(" decimal")) return distance > 0 && distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
+  if (heading.endsWith(" decimal")) return distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
 }
 
@@ -283,10 +303,14 @@ function isUserTypeAddedAgain(difference: Difference): boolean {
 /** Cassandra's index of a partition key column lacks rows without clusterings, and nothing else, of a table that has lost a partition. */
 function isStaticRowAfterDeletion(difference: Difference): boolean {
   const { statement, history, ours, theirs } = difference
-  const deletion = new RegExp(`DELETE FROM ${/ FROM (t\d+)/.exec(statement)?.[1]} (?![^;]*\\b[cC]\\d+\\b)`)
-  const clustering = cellsOf(ours[0]).findIndex((heading) => /^c\d/i.test(heading))
-  const others = ours.filter((line) => theirs.includes(line) || cellsOf(line)[clustering] !== "null")
-  return others.join("\n") === theirs.join("\n") && columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name))
+  const table = / FROM (t\d+)/.exec(statement)?.[1]
+  const deletion = new RegExp(`DELETE FROM ${table} (?![^;]*\\b[cC]\\d+\\b)`)
+  const isStaticRow = (line: string, _: number, [headings]: readonly string[]): boolean => cellsOf(line)[cellsOf(headings).findIndex((heading) => /^c\d/i.test(heading))] === "null"
+  const others = ours.filter((line, at) => theirs.includes(line) || !isStaticRow(line, at, ours))
+  // Where the selection does not tell which rows they are, Cassandra's own look at the table must have shown one.
+  const wasShown = !statement.startsWith("SELECT * ") && isAnsweredByBoth(difference) && ours.length >= theirs.length
+    && history.some(({ question, theirs: lines }) => question.requests[0]?.text === `SELECT * FROM ${table}` && lines.some(isStaticRow))
+  return (others.join("\n") === theirs.join("\n") || wasShown) && columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name))
     && history.some(({ question }) => question.requests.some(({ text }) => deletion.test(text)))
 }
 
@@ -324,5 +348,7 @@ function isPageOfGroupsOfRows(difference: Difference): boolean {
   const { statement, question, ours, theirs } = difference
   const table = / FROM (\w+) WHERE .* IN .* GROUP BY /s.exec(statement)?.[1]
   const hasNoClustering = new RegExp(String.raw`(TABLE|VIEW) ${table} .*PRIMARY KEY \(\([^)]*\)\)`).test(schemaText(difference))
-  return hasNoClustering && question.requests[0]?.pageSize !== 0 && theirs.length < ours.length && theirs.every((line) => ours.includes(line))
+  // With all keys at once it also calculates with rows behind the LIMIT.
+  const failsBehindLimit = statement.includes(" LIMIT ") && !refusalOf(ours) && refusalOf(theirs).startsWith("error functionFailure")
+  return hasNoClustering && question.requests[0]?.pageSize !== 0 && (failsBehindLimit || (theirs.length < ours.length && theirs.every((line) => ours.includes(line))))
 }

@@ -35,12 +35,15 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   const statement = groups?.statement ?? asked
   const termContext: TermContext = { ...context, table }
   const having = groups?.having ?? havingOf(asked)
-  const selection = compileSelection(table, statement, termContext, [...having.map(({ operand }) => operand), ...(groups?.operands ?? [])])
-  const selected = selectedColumns(table, selection)
+  const selectionOf = (): Selection => compileSelection(table, statement, termContext, [...having.map(({ operand }) => operand), ...(groups?.operands ?? [])])
+  // Cassandra looks at the selection before WHERE only where it could be one of static columns.
+  const early = table.statics.length > 0 ? selectionOf() : null
   const { allowFiltering, distinct } = statement
   const ann = compileAnn(table, statement.orderBy, termContext)
-  const isStaticOnly = selected.some(({ kind }) => kind === "static") && selected.every(({ kind }) => kind === "static" || kind === "partition_key")
+  for (const { column } of statement.orderBy) columnNamed(table, column)
+  const isStaticOnly = early !== null && selectsStaticsOnly(early)
   const where = compileWhere(table, statement.where, { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column }, termContext)
+  const selection = early ?? selectionOf()
   const grouping = compileGrouping(table, statement.groupBy, where, termContext)
   const aggregates = selection.aggregates.length > 0
   if (having.length > 0 && distinct) throw new InvalidRequestError("SELECT DISTINCT is not allowed on groups that are filtered by HAVING")
@@ -89,9 +92,9 @@ function slowRows(table: TableSchema, where: WhereClause, { variables, functions
   return [...where.filters, ...where.conditions].some((filter) => analyzed(table, filter) !== null) ? { functions, first: 256 } : null
 }
 
-/** The columns that the selection reads. */
-function selectedColumns(table: TableSchema, selection: Selection): readonly ColumnSchema[] {
-  return selection.plain ?? (selection.fetched.length > 0 ? selection.fetched : table.partitionKey)
+function selectsStaticsOnly({ plain, fetched }: Selection): boolean {
+  const selected = plain ?? fetched
+  return selected.some(({ kind }) => kind === "static") && selected.every(({ kind }) => kind === "static" || kind === "partition_key")
 }
 
 function compileLimit(term: Term | null, name: string, table: TableSchema, context: TermContext): CompiledTerm | null {
