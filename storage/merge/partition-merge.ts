@@ -115,7 +115,7 @@ export class PartitionMerge {
   step(): Step {
     if (!this.#started) this.#start()
     if (this.#count === 0) return STEP.end
-    const found = this.#count === 1 ? this.#onlySource(this.#sources[0] as PartitionSource) : this.#mergeNext()
+    const found = this.#count === 1 ? this.#lone(0) : this.#mergeNext()
     return found ? STEP.row : STEP.nothing
   }
 
@@ -146,7 +146,9 @@ export class PartitionMerge {
     }
   }
 
-  #onlySource(source: PartitionSource): boolean {
+  /** The next row is in this source alone. */
+  #lone(index: number): boolean {
+    const source = this.#sources[index] as PartitionSource
     const bytes = source.bytes
     const at = source.at
     const isAlone = source.isSingle && this.deletion === null && this.tombstones.length === 0 && this.#isAsAsked(bytes, at)
@@ -157,43 +159,47 @@ export class PartitionMerge {
       this.bytes = bytes
       this.at = at
       this.end = at + itemSize(bytes, at)
-      this.#advance(0)
+      this.#advance(index)
       return this.#hidden === null || this.#hide(this.#hidden)
     }
     this.#fragments.clear()
     source.addRow(this.#fragments)
     const found = this.#emit(this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at)))
-    this.#advance(0)
+    this.#advance(index)
     return found
   }
 
   #mergeNext(): boolean {
     const sources = this.#sources
     const compare = (this.#table as TableSchema).compareClustering
-    let first = sources[0] as PartitionSource
+    const taken = this.#taken
     const sign = this.#reversed ? -1 : 1
+    let first = sources[0] as PartitionSource
+    let count = 1
+    taken[0] = 0
     for (let index = 1; index < this.#count; index++) {
       const source = sources[index] as PartitionSource
-      if (sign * compareRows(source, first, compare) < 0) first = source
+      const order = sign * compareRows(source, first, compare)
+      if (order > 0) continue
+      if (order < 0) {
+        first = source
+        count = 0
+      }
+      taken[count++] = index
     }
+    if (count === 1) return this.#lone(taken[0] as number)
     const fragments = this.#fragments
     fragments.clear()
+    for (let index = 0; index < count; index++) (sources[taken[index] as number] as PartitionSource).addRow(fragments)
     const { bytes, at } = first
     this.placeBytes = bytes
     this.placeAt = at
     this.work += MERGED_ROW
-    const covering = this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at))
-    let taken = 0
-    for (let index = 0; index < this.#count; index++) {
-      const source = sources[index] as PartitionSource
-      if (source !== first && compareRows(source, first, compare) !== 0) continue
-      source.addRow(fragments)
-      this.#taken[taken++] = index
-    }
-    const found = this.#emit(covering)
-    while (taken > 0) this.#advance(this.#taken[--taken] as number)
+    const found = this.#emit(this.covering(bytes, clusteringStart(at), clusteringEnd(bytes, at)))
+    while (count > 0) this.#advance(taken[--count] as number)
     return found
   }
+  /** Which sources have the row at hand. */
   readonly #taken: number[] = []
 
   /** A row on its own is handed on as it lies. */

@@ -68,6 +68,8 @@ export function compareTimestampAt(bytes: Buffer, at: number, high: number, low:
  * overwritten as they were inserted. -1: none, or one that only merging shows.
  */
 export function wholeFragment(table: TableSchema, { buffers, at, count }: Fragments): number {
+  // Fragments come newest first, so that one look mostly settles it.
+  if (count === 2 && replaces(table, buffers[0] as Buffer, at[0] as number, buffers[1] as Buffer, at[1] as number)) return 0
   let newest = 0
   for (let index = 1; index < count; index++) {
     if (replaces(table, buffers[index] as Buffer, at[index] as number, buffers[newest] as Buffer, at[newest] as number)) newest = index

@@ -20,6 +20,9 @@ import type { SSTable } from "./sstable.ts"
 const NO_BYTES = Buffer.alloc(0)
 const PLACE = 0x10000
 const BLOCKS_OF_WALK = 2
+const FEW_ROWS = 2
+const LINE_BYTES = 64
+const MOST_TOUCHED_BYTES = 8192
 
 export class SSTableSource implements PartitionSource {
   bytes: Buffer = NO_BYTES
@@ -198,8 +201,23 @@ export class SSTableSource implements PartitionSource {
       this.#left = behind - this.#place
       this.#place = behind === this.#end ? behind : (blockIndex + 1) * PLACE
     }
+    if (this.#left > FEW_ROWS) this.#touch()
     return true
   }
+
+  /** Looks at every cache line of the run, so that the processor waits for them together: see MemtableSource. */
+  #touch(): void {
+    const block = this.#block as SSTableBlock
+    const { bytes } = block
+    const first = this.#reversed ? this.#entry - this.#left + 1 : this.#entry
+    const from = block.at(first)
+    const to = Math.min(block.at(first + this.#left - 1), from + MOST_TOUCHED_BYTES)
+    let seen = 0
+    for (let at = from; at <= to; at += LINE_BYTES) seen |= bytes[at] as number
+    this.touched = seen
+  }
+  /** Of no use; kept so that the loop above is not optimised away. */
+  touched = 0
 
   #openSlice(index: number): boolean {
     const slice = this.#slices[index]
