@@ -9,6 +9,9 @@ import { dirname, isAbsolute, relative, resolve, sep } from "node:path"
 import { build } from "rolldown"
 import { type SourceStamp, stampOf } from "./source-stamps.ts"
 
+/** Required, not imported: an import looks at every export, and so loads all that Node.js and these packages would load only when it is used. */
+const REQUIRED = /^(node:(?!module$).*|commander|msgpack-lite)$/
+
 const [entry, directory] = process.argv.slice(2, 4).map((path) => resolve(path)) as [string, string]
 const stamps: SourceStamp[] = []
 
@@ -16,14 +19,15 @@ await build({
   input: { main: entry },
   platform: "node",
   // The simulator's commands never run from the command line's bundle, and would cut it into more files.
-  external: (name) => (!name.startsWith(".") && !isAbsolute(name)) || name.startsWith("../simulation/commands/"),
-  plugins: [{ name: "sources", load }],
+  external: (name) => !REQUIRED.test(name) && ((!name.startsWith(".") && !isAbsolute(name)) || name.startsWith("../simulation/commands/")),
+  plugins: [{ name: "sources", resolveId: (name) => (REQUIRED.test(name) ? name : null), load }],
   logLevel: "silent",
   output: { dir: directory, entryFileNames: "[name].mjs", chunkFileNames: "[name].mjs", comments: false },
 })
 if (process.argv.includes("--stamps")) console.log(JSON.stringify(stamps))
 
 function load(path: string): string | null {
+  if (REQUIRED.test(path)) return `module.exports = process.getBuiltinModule("node:module").createRequire(import.meta.url)(${JSON.stringify(path)})`
   if (!isAbsolute(path)) return null
   // Stamped before it is read: a change in between makes the bundle look old, never new.
   stamps.push(stampOf(path))
