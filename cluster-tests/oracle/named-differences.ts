@@ -160,7 +160,9 @@ function searchedColumns(difference: Difference): string[] {
 function isFilterBesideIndex(difference: Difference): boolean {
   const has = (types: string, operators: string): boolean => columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
   if (refusalOf(difference.theirs).startsWith("error invalid: Use of ANN OF ")) return !difference.statement.includes(" ANN OF ")
-  return isAnsweredByBoth(difference) && difference.statement.endsWith(" ALLOW FILTERING") && searchedColumns(difference).length > 0 && (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
+  // A row that it should not have found may be one that the selection fails on.
+  const isOfRows = isAnsweredByBoth(difference) || (!refusalOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(refusalOf(difference.theirs))))
+  return isOfRows && difference.statement.endsWith(" ALLOW FILTERING") && searchedColumns(difference).length > 0 && (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
 }
 
 /** The rows that we alone have, if nothing else differs; otherwise none. */
