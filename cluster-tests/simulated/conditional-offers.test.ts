@@ -224,3 +224,22 @@ test("the only replica: updates of one partition share a sync, and none is answe
   expect(await waits(cluster, Promise.all(answers), 90)).toBe(false)
   expect(await Promise.all(answers)).toEqual([true, false, false])
 })
+
+test.each([[1, false], [3, false], [5, false], [5, true]])("an update that finds the rows gone comes after their TRUNCATE: %i replicas, proposer behind: %s", async (nodes, isBehind) => {
+  const cluster = await start(nodes)
+  await cluster.wait(told(cluster, 1))
+  await cluster.sleep(100)
+  // The rows are gone for a while before the epoch counts.
+  for (const { store, process: { clock } } of cluster.running) {
+    const truncate = store.truncate.bind(store)
+    vi.spyOn(store, "truncate").mockImplementation((table) => truncate(table).then(() => clock.sleep(300)))
+  }
+  // As if it had not begun to empty the table: the acceptors must notice.
+  if (isBehind) vi.spyOn(cluster.node(nodes).parts.voided, "has").mockReturnValue(false)
+  const truncating = cluster.client(1).query("TRUNCATE ks.t")
+  await cluster.sleep(150)
+  const answer = await cluster.wait(told(cluster, nodes))
+  await cluster.wait(truncating)
+  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
+  expect([answer, rows.length]).toEqual([true, 1])
+})

@@ -203,6 +203,8 @@ export class PaxosReplica {
     const snapshot = this.#deps.metadata.current()
     const table = snapshot.schema.tableById(id)
     if (table === null) throw new Refusal(FAILURE.unknownTable)
+    // The rows are gone before the TRUNCATE counts: an update that is made of their absence would be told applied, and be void.
+    if (this.#deps.voided.has(id)) throw new Refusal(FAILURE.voided)
     if (senderEpoch < snapshot.epoch) {
       const token = tokenOf(key)
       const { since } = snapshot.placement(table.keyspace, token.high, token.low)
