@@ -10,6 +10,8 @@ export class Ticker {
     this.#clock = clock
     this.#timer = clock.every(everyMs, (lateMs) => {
       const nowMs = clock.monotonicMs()
+      // The first beat may come at once, and rates would begin with what a moment has brought.
+      if (nowMs - lastMs < everyMs / 2) return
       tick((nowMs - lastMs) / 1000, lateMs)
       lastMs = nowMs
     })

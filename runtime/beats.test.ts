@@ -41,3 +41,12 @@ test("nothing is left to wait for when all are cancelled", () => {
   for (const timer of [clock.every(200, () => undefined), clock.every(1000, () => undefined)]) clock.cancel(timer)
   expect(clock.scheduler.nextMicros).toBe(Infinity)
 })
+
+test("a call that takes long makes those behind it late, and they are told so", async () => {
+  const clock = new SimulatedClock()
+  const late: number[] = []
+  clock.every(1000, () => clock.scheduler.jump(4_000_000))
+  clock.every(200, (lateMs) => late.push(lateMs))
+  await clock.run(() => late.length >= 5)
+  expect(late.slice(0, 5)).toEqual([0, 0, 0, 0, 4000])
+})

@@ -40,13 +40,15 @@ export class Beats {
 
   readonly #beat = (): void => {
     // A simulated clock rounds to microseconds, and may show a hair less than was asked for.
-    const nowMs = Math.max(this.#clock.monotonicMs(), this.#dueMs)
+    const beatMs = Math.max(this.#clock.monotonicMs(), this.#dueMs)
     this.#timer = null
     this.#dueMs = Infinity
     try {
       for (const repetition of this.#repetitions) {
         const { periodMs, fn, dueMs } = repetition
-        if (dueMs > nowMs) continue
+        if (dueMs > beatMs) continue
+        // Those before it may have taken long.
+        const nowMs = Math.max(this.#clock.monotonicMs(), beatMs)
         // Not the very next beat after a late one: whoever counts calls as time would see two in a row.
         repetition.dueMs = this.#beatAfter(nowMs + periodMs / 2, periodMs)
         fn(nowMs - dueMs)

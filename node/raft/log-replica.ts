@@ -43,6 +43,7 @@ export class LogReplica<Data> {
   #isWorking = false
   #isRefused = false
   #timer: Timer | null = null
+  #ticksAlone = false
   #isStopped = false
 
   constructor(options: LogReplicaOptions<Data>) {
@@ -52,15 +53,8 @@ export class LogReplica<Data> {
 
   /** REQUIRES: messages can be sent. */
   start(): void {
-    const { clock, random } = this.#options
-    const phaseMs = random.float() * TICK_MS
-    this.#timer = clock.every(BEAT_MS, () => {
-      // Two ticks a beat. Nodes beat together: before an election each ticks at times of its own, or they would stand at once and split the votes.
-      const { isElectionNear } = this.raft
-      for (const delayMs of [phaseMs, phaseMs + TICK_MS]) {
-        if (isElectionNear) clock.after(delayMs, () => this.#tick())
-        else this.#tick()
-      }
+    this.#timer = this.#options.clock.every(BEAT_MS, () => {
+      for (let ms = 0; ms < BEAT_MS && !this.#ticksAlone; ms += TICK_MS) this.#tick()
     })
     this.#step()
   }
@@ -100,6 +94,16 @@ export class LogReplica<Data> {
     })
   }
 
+  /** Nodes beat together. Before an election each ticks at times of its own, or they would stand at once and split the votes. */
+  #tickAlone(delayMs: number): void {
+    this.#ticksAlone = true
+    this.#options.clock.after(delayMs, () => {
+      this.#tick()
+      if (this.raft.isElectionNear && !this.#isStopped) this.#tickAlone(TICK_MS)
+      else this.#ticksAlone = false
+    })
+  }
+
   #tick(): void {
     if (this.#isStopped) return
     this.raft.tick()
@@ -116,6 +120,7 @@ export class LogReplica<Data> {
       this.#confirmations.delete(confirmation)
       resolve(isLeading && raft.confirmedRound >= round)
     }
+    if (raft.isElectionNear && !this.#ticksAlone && this.#timer !== null) this.#tickAlone(this.#options.random.float() * TICK_MS)
     if (!this.#isWorking && raft.hasOutput) void this.#work()
     this.#options.stepped()
   }

@@ -5,7 +5,7 @@
 //    not read until the turn has ended, so that one peer cannot keep the others waiting.
 // 3. From node 0: one frame with one message, the question; the answer goes back the same way.
 //
-// A connection that stays silent (peers ping every second) is destroyed.
+// A connection that stays silent (peers ping every two seconds) is destroyed.
 import type { WebSocket } from "ws"
 import type { Clock, Timer } from "../clock.ts"
 import type { Lane, NodeId } from "../network.ts"
@@ -18,7 +18,7 @@ import type { Handshake } from "./network-handshake.ts"
 const MAX_TURN_BYTES = 1024 * 1024
 /** In hexadecimal. */
 const PROOF_LENGTH = 64
-const SILENCE_CHECK_MS = 5000
+const SILENCE_CHECK_MS = 6000
 
 /** What has come from one node, on all its connections since the start of the process. */
 export interface IncomingFigures {
