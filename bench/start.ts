@@ -1,16 +1,21 @@
 // Time from the start of an empty three-node cluster to its first CQL answer, and the memory of all processes together.
-// The first run fills the compile cache; the second is the figure. The last one stays for a while, to show what idle nodes take.
+// The first run fills the compile cache; the second is the figure. The last one stays for some minutes, to show what idle nodes take:
+// more at first, while V8 compiles what they repeat.
+//
+//   npm run bench -- start [--idle-minutes 1]
 import { spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { fileURLToPath } from "node:url"
+import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import { cpuTime, descendants, proportionalKiB } from "./process-cpu.ts"
 
 const FIRST_ADDRESS = "127.0.84.1"
-const IDLE_MS = 30_000
+const RUNS = 3
+const MINUTE_MS = 60_000
 const LAUNCHER = fileURLToPath(new URL("../node/launch.mjs", import.meta.url))
 
 export interface StartFigures {
@@ -20,27 +25,27 @@ export interface StartFigures {
 }
 
 /** One line per run and one with the median. */
-export async function benchStart(runs: number): Promise<StartFigures[]> {
+export async function benchStart(args: readonly string[]): Promise<StartFigures[]> {
+  const { values } = parseArgs({ args: [...args], options: { "idle-minutes": { type: "string", default: "1" } } })
   const figures: StartFigures[] = []
-  for (let run = 0; run <= runs; run++) {
-    const result = await startOnce(run === runs)
+  for (let run = 0; run <= RUNS; run++) {
+    const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)
     console.log(`${run === 0 ? "first" : `run ${run}`}: first answer after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`)
     if (run > 0) figures.push(result)
   }
   return figures
 }
 
-async function reportIdle(nodes: readonly number[]): Promise<void> {
-  await sleep(IDLE_MS)
+async function reportIdle(nodes: readonly number[], minute: number): Promise<void> {
   const before = nodes.map((pid) => ({ pid, ...cpuTime(pid) }))
-  await sleep(IDLE_MS)
+  await sleep(MINUTE_MS)
   for (const { pid, allUs } of before) {
-    const share = (cpuTime(pid).allUs - allUs) / (1000 * IDLE_MS)
-    console.log(`idle node: ${(100 * share).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`)
+    const share = (cpuTime(pid).allUs - allUs) / (1000 * MINUTE_MS)
+    console.log(`idle node, minute ${minute}: ${(100 * share).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`)
   }
 }
 
-async function startOnce(idles: boolean): Promise<StartFigures> {
+async function startOnce(idleMinutes: number): Promise<StartFigures> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const startedMs = performance.now()
   const child = spawn(process.execPath, [LAUNCHER, "start", "--empty", "--json", "--nodes", "3", "--data", directory, "--first-address", FIRST_ADDRESS], { stdio: ["ignore", "pipe", "inherit"] })
@@ -56,7 +61,7 @@ async function startOnce(idles: boolean): Promise<StartFigures> {
     const firstAnswerSeconds = (performance.now() - startedMs) / 1000
     const processes = descendants(child.pid as number)
     const memoryMiB = processes.reduce((sum, pid) => sum + proportionalKiB(pid), 0) / 1024
-    if (idles) await reportIdle(processes.slice(1))
+    for (let minute = 1; minute <= idleMinutes; minute++) await reportIdle(processes.slice(1), minute)
     return { firstAnswerSeconds, memoryMiB, processes: processes.length }
   } finally {
     const ended = new Promise((resolve) => child.once("exit", resolve))
