@@ -34,6 +34,10 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
     new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && /( |\] list<)(map|set)</.test(heading)
       && (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
   "exact-sums": ({ statement }) => (ours, theirs, heading) => /(sum|avg)\(/.test(/^a\d /.test(heading) ? statement : heading) && isRoundedOtherwise(ours, theirs, heading),
+  "julian-dates": ({ statement }) => (ours, theirs) => {
+    const withoutOldDates = (cell: string): string => cell.replaceAll(/\b15(?:[0-7]\d|8[0-2])-\d\d-\d\d/g, "")
+    return / [-+] |floor\(/.test(statement) && withoutOldDates(ours) === withoutOldDates(theirs)
+  },
   "element-times": ({ statement }) => (_ours, _theirs, heading) => TIME_OF_ELEMENT.test(statement) && /<list<(big)?int>/.test(heading),
 }
 
