@@ -1,5 +1,6 @@
 // Differences on purpose, as far as the generator meets them: each name is one of COMPAT.md's, and its rule knows the
 // difference by what both servers say. A rule is as narrow as its name: whatever else differs fails the run.
+import { hash } from "node:crypto"
 import { type CellTest, type Difference, NAME, cellsOf, columnsWith, differsOnlyIn, isNotApplied, schemaText } from "./difference.ts"
 import { type Answered, refusalOf } from "./questions.ts"
 
@@ -28,7 +29,7 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
   // Cassandra's bytes have a length of -1 in them.
   "null-in-literals": (difference) => (ours, theirs, heading) =>
     /^SELECT(.*[ (]| )[[{]/s.test(difference.statement) && (/0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs) || (heading === "[json] text" && ours === withoutNullNumbers(difference, theirs))),
-  "nan-bits": () => (ours, theirs) => ours === theirs.replaceAll(/0xff(c00000|f8000000000000)\b/g, "0x7f$1"),
+  "nan-bits": () => (ours, theirs) => ours === withoutSignsOfNaN(theirs),
   "equal-clusterings": () => (ours, theirs, heading) => /^c\d+(?: x|"q)? decimal$/i.test(heading) && withoutZeros(ours) === withoutZeros(theirs),
   "overlapping-slices": ({ statement }) => (ours, theirs, heading) =>
     new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && /( |\] list<)(map|set)</.test(heading)
@@ -248,6 +249,13 @@ function isOfReaddedColumn(difference: Difference, behind: string, tables: RegEx
   const counted = new Set([...schema.matchAll(tables)].map(([, table]) => table))
   const readded = [...schema.matchAll(new RegExp(String.raw`TABLE (t\d+) DROP (${NAME})${behind}`, "gs"))]
   return isAnsweredByBoth(difference) && readded.some(([, table, name = ""]) => counted.has(table) && concerns(difference, name))
+}
+
+/** In bytes, and in what `mask_hash` makes of them. */
+function withoutSignsOfNaN(cell: string): string {
+  const hashOf = (bytes: string): string => hash("sha256", Buffer.from(bytes, "hex"))
+  return ["c00000", "f8000000000000"].reduce(
+    (text, rest) => text.replaceAll(new RegExp(String.raw`0xff${rest}\b`, "g"), `0x7f${rest}`).replaceAll(hashOf(`ff${rest}`), hashOf(`7f${rest}`)), cell)
 }
 
 function withoutZeros(decimal: string): string {
