@@ -53,7 +53,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   "vector-warnings": ({ ours, theirs }) => theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true && theirs.slice(-ours.length).join("\n") === ours.join("\n"),
   "far-decimals": ({ ours, theirs }) =>
     /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) || / failed: (BigInteger would overflow supported range|Underflow)$/.test(refusalOf(theirs)),
-  "long-clusterings": ({ statement, ours, theirs }) => /^DELETE .* [<>]/s.test(statement) && /Key length of \d+ is longer than maximum of 65535$/.test(refusalOf(ours)) && !refusalOf(theirs),
+  "long-clusterings": ({ statement, ours, theirs }) => /^DELETE .* [<>]| IF /s.test(statement) && /Key length of \d+ is longer than maximum of 65535$/.test(refusalOf(ours)) && !refusalOf(theirs),
   "long-messages": isMessageCutElsewhere,
   "first-mistake": isAnotherMistake,
   "element-times": isTimeOfElement,
