@@ -120,7 +120,7 @@ function pageSizesOf({ requests: [request] }: Question, nodes: number): readonly
   return nodes > 1 && request?.text.startsWith("SELECT") === true && !/ORDER BY/.test(request.text) ? PAGE_SIZES : [null]
 }
 
-/** Gives the first of each new kind. */
+/** Gives the first of each kind in this world: one kind can have several causes. */
 function counted(compared: readonly Compared[], seed: number, tally: Tally): Find[] {
   const finds: Find[] = []
   compared.forEach(({ entry, differences }, index) => {
@@ -129,7 +129,7 @@ function counted(compared: readonly Compared[], seed: number, tally: Tally): Fin
       const name = nameOfDifference(difference)
       const kind = name ?? kindOfDifference(difference)
       const counts = name === null ? tally.found : tally.named
-      if (name === null && !counts.has(kind)) finds.push({ seed, kind, difference, steps: compared.slice(0, index + 1).map((each) => each.entry.step) })
+      if (name === null && !finds.some((find) => find.kind === kind)) finds.push({ seed, kind, difference, steps: compared.slice(0, index + 1).map((each) => each.entry.step) })
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
     }
   })

@@ -32,7 +32,7 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
   "nan-bits": () => (ours, theirs) => ours === withoutSignsOfNaN(theirs),
   "equal-clusterings": () => (ours, theirs, heading) => /^c\d+(?: x|"q)? decimal$/i.test(heading) && withoutZeros(ours) === withoutZeros(theirs),
   "overlapping-slices": ({ statement }) => (ours, theirs, heading) =>
-    new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && /( |\] list<)(map|set)</.test(heading)
+    new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && /( |\] list<)(map|set)<|^\[json\]/.test(heading)
       && (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
   "exact-sums": ({ statement }) => (ours, theirs, heading) => /(sum|avg)\(/.test(/^a\d /.test(heading) ? statement : heading) && isRoundedOtherwise(ours, theirs, heading),
   "julian-dates": ({ statement }) => (ours, theirs) => {
