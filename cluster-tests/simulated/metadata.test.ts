@@ -36,6 +36,14 @@ describe("three nodes", () => {
     await cluster.wait(cluster.client(3).query("DROP TABLE ks.t"))
   })
 
+  test.each([1, 2, 3, 4, 5, 6])("elect one at the first try when two canvass at once, over links that take 400 ms: seed %i", async (seed) => {
+    const cluster = await startThree(seed)
+    cluster.simulation.hub.conditions = { delayMinMs: 400, delayMaxMs: 400, dropRate: 0, duplicateRate: 0 }
+    await cluster.sleep(2000)
+    cluster.kill(1)
+    await cluster.simulation.run(() => cluster.running.some(({ metadata }) => metadata.isLeader), { maxMs: 6000 })
+  })
+
   test.each([1500, 4000])("find a new leader on disks that take %i ms for a vote", async (lagMs) => {
     const cluster = await startThree(lagMs)
     for (const node of [2, 3]) cluster.simulation.disk(node).syncLatencyMs = [lagMs, lagMs]

@@ -334,6 +334,8 @@ export class Raft<Data> {
       this.#isHardStateNew = true
       this.#standLater()
     }
+    // Two that canvass at once would both stand and split the votes, over slow links again and again. The lower number goes first.
+    if (isGranted && isTrial && this.#role === "canvasser" && from < this.self) this.#follow(this.#term, 0)
     this.#say(from, { kind: "voted", term: isGranted ? term : this.#term, isTrial, isGranted })
   }
 
