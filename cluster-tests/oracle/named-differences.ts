@@ -225,9 +225,11 @@ function isListBesideConditions(difference: Difference): boolean {
   if (!/ IF /.test(statement) || !statement.includes(";")) return false
   if (ours.at(-1) === "true") return refusalOf(theirs).endsWith(" a list which is null")
   const readsList = columnsWith(difference, "list<").some((name) => statement.includes(` ${name}[`) || statement.includes(`= ${name} - `))
-  const isKey = (heading: string): boolean => /^(\[|[kcr]\d)/i.test(heading)
+  const headings = cellsOf(theirs[0])
   const statics = columnsWith(difference, STATIC).map(unquoted)
-  return readsList && isNotApplied(ours) && isNotApplied(theirs) && cellsOf(theirs[0]).every((heading) => isKey(heading) || statics.some((name) => heading.startsWith(`${name} `)))
+  const isOfStatics = headings.every((heading) => /^(\[|[kcr]\d)/i.test(heading) || statics.some((name) => heading.startsWith(`${name} `)))
+  const withoutClustering = (row: string | undefined): string => cellsOf(row).filter((_, at) => !/^[cr]\d/i.test(headings[at] ?? "")).join()
+  return readsList && isOfStatics && isNotApplied(theirs) && isAnsweredByBoth(difference) && ours.slice(1).every((row) => withoutClustering(row) === withoutClustering(theirs[1]))
 }
 
 /** The partition key of the view that is read; empty for a table. */
@@ -271,7 +273,8 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
   const distance = Math.abs(Number(ours) - Number(theirs))
   // An average halfway between two whole numbers goes to the even one here.
   if (/avg\(.*\) decimal$/.test(heading) && /^-?\d*[02468]$/.test(ours) && /^-?\d+$/.test(theirs)) return distance === 1
-  if (heading.endsWith(" decimal")) return distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
+  // Beyond 2^52 a double no longer shows a difference of a half.
+  if (heading.endsWith(" decimal")) return (distance > 0 || Math.abs(Number(ours)) < 2 ** 52) && distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
 }
 
@@ -322,7 +325,8 @@ function isStaticRowAfterDeletion(difference: Difference): boolean {
   const isStaticRow = (line: string, _: number, [headings]: readonly string[]): boolean => cellsOf(line)[cellsOf(headings).findIndex((heading) => /^c\d/i.test(heading))] === "null"
   const others = ours.filter((line, at) => theirs.includes(line) || !isStaticRow(line, at, ours))
   // Where the selection does not tell which rows they are, Cassandra's own look at the table must have shown one.
-  const wasShown = !statement.startsWith("SELECT * ") && isAnsweredByBoth(difference) && ours.length >= theirs.length
+  const hasTheirs = ours.length > theirs.length ? theirs.every((line) => ours.includes(line)) : isOtherOrder(difference)
+  const wasShown = !statement.startsWith("SELECT * ") && isAnsweredByBoth(difference) && hasTheirs
     && history.some(({ question, theirs: lines }) => question.requests[0]?.text === `SELECT * FROM ${table}` && lines.some(isStaticRow))
   return (others.join("\n") === theirs.join("\n") || wasShown) && columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name))
     && history.some(({ question }) => question.requests.some(({ text }) => deletion.test(text)))
