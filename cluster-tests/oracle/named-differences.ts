@@ -273,8 +273,9 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
   const distance = Math.abs(Number(ours) - Number(theirs))
   // An average halfway between two whole numbers goes to the even one here.
   if (/avg\(.*\) decimal$/.test(heading) && /^-?\d*[02468]$/.test(ours) && /^-?\d+$/.test(theirs)) return distance === 1
-  // Beyond 2^52 a double no longer shows a difference of a half.
-  if (heading.endsWith(" decimal")) return (distance > 0 || Math.abs(Number(ours)) < 2 ** 52) && distance < 0.5 && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
+  // A double does not hold all digits: where it shows no distance, those before the point must be the same.
+  const isNear = distance > 0 ? distance < 0.5 : ours.includes(".") && ours.split(".")[0] === theirs.split(".")[0]
+  if (heading.endsWith(" decimal")) return isNear && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
 }
 
