@@ -3,7 +3,10 @@ import { expect, test } from "vitest"
 import { SimulatedClock } from "../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../runtime/simulated/simulated-disk.ts"
 import { FULL_RANGE, MIN_TOKEN, tokenOf } from "../data/token.ts"
+import type { Token } from "../data/topology.ts"
 import { BloomFilter } from "./sstable/bloom-filter.ts"
+import { FilterDirectory } from "./sstable/sstable-filter.ts"
+import { FILTER_ENTRY_BYTES } from "./sstable/sstable-format.ts"
 import { DataDirectory } from "./directory/data-directory.ts"
 import { DataDirectoryError } from "./directory/errors.ts"
 import { Machine, TABLE } from "./testing-machine.ts"
@@ -13,7 +16,7 @@ test.each([0.1, 0.01, 0.001])("a Bloom filter misses nothing and errs about as o
   const filter = BloomFilter.create(5000, wanted)
   const tokens = Array.from({ length: 55_000 }, (_, index) => tokenOf(Buffer.from(`key ${index}`)))
   for (const { high, low } of tokens.slice(0, 5000)) filter.add(high, low)
-  const copy = BloomFilter.decode(filter.encode())
+  const copy = new BloomFilter(filter.encode())
   for (const { high, low } of tokens.slice(0, 5000)) expect(copy.mayContain(high, low)).toBe(true)
   const wrong = tokens.slice(5000).filter(({ high, low }) => copy.mayContain(high, low)).length / 50_000
   expect(wrong).toBeLessThan(wanted * 1.5 + 0.0003)
@@ -30,7 +33,35 @@ test("a Bloom filter of a narrow range of tokens errs no more often", () => {
 test("a false positive chance of 1 is no filter at all", () => {
   const filter = BloomFilter.create(1000, 1)
   expect(filter.byteLength).toBe(0)
-  expect(BloomFilter.decode(filter.encode()).mayContain(1, 2)).toBe(true)
+  expect(new BloomFilter(filter.encode()).mayContain(1, 2)).toBe(true)
+})
+
+test("a Bloom filter is read where it lies among other bytes", () => {
+  const filter = BloomFilter.create(100, 0.01)
+  const tokens = Array.from({ length: 2000 }, (_, index) => tokenOf(Buffer.from(`key ${index}`)))
+  for (const { high, low } of tokens.slice(0, 100)) filter.add(high, low)
+  const encoded = filter.encode()
+  const among = new BloomFilter(Buffer.concat([Buffer.alloc(13, 0xff), encoded, Buffer.alloc(200, 0xff)]), 13, encoded.length)
+  expect(tokens.map(({ high, low }) => among.mayContain(high, low))).toEqual(tokens.map(({ high, low }) => filter.mayContain(high, low)))
+})
+
+test.each([["all of the ring", 2 ** 32], ["a corner of it", 2 ** 20], ["one upper half of tokens", 1]])("the filter block of a token is found in a file that has %s", (_, span) => {
+  const tokenAt = (name: string) => {
+    const { high, low } = tokenOf(Buffer.from(name))
+    return { high: ((high >>> 0) % span) | 0, low }
+  }
+  const order = (a: Token, b: Token): number => a.high - b.high || a.low - b.low
+  for (const count of [0, 1, 2, 3, 4, 7, 40]) {
+    // Each block ends with the eighth token.
+    const tokens = Array.from({ length: 8 * count }, (__, index) => tokenAt(`key ${index}`)).toSorted(order)
+    const ends = tokens.filter((__, index) => index % 8 === 7)
+    const entries = Buffer.alloc(count * FILTER_ENTRY_BYTES)
+    ends.forEach(({ high, low }, block) => entries.writeUInt32BE(low, entries.writeInt32BE(high, block * FILTER_ENTRY_BYTES)))
+    const directory = new FilterDirectory(entries, 0)
+    for (const token of [...tokens, MIN_TOKEN, { high: 0x7fffffff, low: 0xffffffff }, tokenOf(Buffer.from("absent"))]) {
+      expect(directory.blockOf(token.high, token.low)).toBe(ends.filter((end) => order(end, token) < 0).length)
+    }
+  }
 })
 
 test("a directory opens only for its node, its cluster and its format, once at a time", async () => {

@@ -27,7 +27,7 @@ import { DerivedWrites } from "./apply/derived-writes.ts"
 import { DirectReader } from "./read/direct-reader.ts"
 import { NearestReader } from "./read/nearest-reader.ts"
 import { ObservedEntries } from "./read/observed-entries.ts"
-import { bringIn, warm } from "./sstable/missing-blocks.ts"
+import { bringIn, bringInFrom, warm } from "./sstable/missing-blocks.ts"
 import { TableTruncatedError, UnknownTableError, WriteRefusedError } from "./directory/errors.ts"
 import { isKnownEntry } from "./apply/known-entry.ts"
 import { readObligations } from "./log/log-obligations.ts"
@@ -174,8 +174,9 @@ export class Store implements LocalStore {
     if (target.kind === "range") return this.#range(table, command, sink, null)
     if (table.sstables.length > 0 && this.#state.pace.shouldWait()) {
       const own = ownReadCommand(command)
+      const { high, low } = target.token
       const key = asBuffer(own.target.kind === "partition" ? own.target.key : target.key)
-      const waiting = bringIn((into) => table.addMissing(target.token.high, target.token.low, key, own.slices ?? EVERY_ROW, own.reversed, into))
+      const waiting = bringInFrom(table.sstables, (sstable, into) => sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into))
       if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(own, sink, null))
     }
     return this.#run(command, sink, null)

@@ -209,9 +209,11 @@ export class PartitionMerge {
 
   /** Moves a source on. What it gave stays valid: slabs do not move, and a block that the cache lets go is kept by whoever holds its bytes. */
   #advance(index: number): void {
-    if ((this.#sources[index] as PartitionSource).nextRow()) return
-    this.#sources.copyWithin(index, index + 1, this.#count)
+    const sources = this.#sources
+    if ((sources[index] as PartitionSource).nextRow()) return
     this.#count--
+    // By hand: `copyWithin` leaves compiled code, and every partition that is read to its end comes here.
+    for (let at = index; at < this.#count; at++) sources[at] = sources[at + 1] as PartitionSource
   }
 
   /** Makes the fragments, less what `covering` deletes and what is hidden, the current row; false when nothing is left. */

@@ -44,7 +44,8 @@ const FREE_BYTES = 8 << 20
 const FREE_SLABS = 2
 /** A walk through all levels of the index for every read would be wasted on a cache that holds none of it. */
 const SMALLEST_INDEX_CACHE_BYTES = 1 << 20
-const INDEX_SHARE = 8
+/** Rows of 200 bytes need twice as many bytes of index as of filter, but a read looks at the filter of every SSTable and at one index. */
+const INDEX_SHARE = 2
 const FILTER_SHARE = 2
 
 /** For people: blocks found among those asked for since the start. */

@@ -6,41 +6,45 @@ const HEADER_BYTES = 4
 const MAX_BITS = 2 ** 31
 
 export class BloomFilter {
-  readonly #bits: Uint8Array
+  readonly #bytes: Buffer
+  /** Where the bits begin in `#bytes`. */
+  readonly #at: number
   readonly #bitCount: number
   readonly #hashes: number
 
-  private constructor(bits: Uint8Array, hashes: number) {
-    this.#bits = bits
-    this.#bitCount = bits.length * 8
-    this.#hashes = hashes
+  /** The encoded filter that lies there; it is not copied. */
+  constructor(bytes: Buffer, start = 0, size = bytes.length) {
+    this.#bytes = bytes
+    this.#at = start + HEADER_BYTES
+    this.#bitCount = (size - HEADER_BYTES) * 8
+    this.#hashes = bytes[start] as number
   }
 
   /** For `keys` keys; `falsePositives` is the wanted share of false answers, in (0, 1); from 1 on the filter is empty and always says "perhaps". */
   static create(keys: number, falsePositives: number): BloomFilter {
-    if (falsePositives >= 1 || keys === 0) return new BloomFilter(new Uint8Array(0), 0)
+    if (falsePositives >= 1 || keys === 0) return new BloomFilter(Buffer.alloc(HEADER_BYTES))
     const bitsPerKey = -Math.log(falsePositives) / (Math.LN2 * Math.LN2)
-    const bytes = Math.ceil(Math.min(Math.max(keys * bitsPerKey, 64), MAX_BITS) / 8)
-    return new BloomFilter(new Uint8Array(bytes), Math.min(Math.max(Math.round(bitsPerKey * Math.LN2), 1), 30))
+    const bytes = Buffer.alloc(HEADER_BYTES + Math.ceil(Math.min(Math.max(keys * bitsPerKey, 64), MAX_BITS) / 8))
+    bytes[0] = Math.min(Math.max(Math.round(bitsPerKey * Math.LN2), 1), 30)
+    return new BloomFilter(bytes)
   }
 
-  static decode(bytes: Buffer): BloomFilter {
-    return new BloomFilter(bytes.subarray(HEADER_BYTES), bytes[0] as number)
-  }
+  /** A view. */
   encode(): Buffer {
-    return Buffer.concat([Buffer.from([this.#hashes, 0, 0, 0]), this.#bits])
+    return this.#bytes.subarray(this.#at - HEADER_BYTES, this.#at + this.byteLength)
   }
 
   get byteLength(): number {
-    return this.#bits.length
+    return this.#bitCount / 8
   }
 
   add(tokenHigh: number, tokenLow: number): void {
     let hash = tokenLow >>> 0
     const step = stepOf(tokenHigh, tokenLow)
     for (let left = this.#hashes; left > 0; left--) {
-      const bit = hash % this.#bitCount
-      this.#bits[bit >>> 3] = (this.#bits[bit >>> 3] as number) | (1 << (bit & 7))
+      const bit = this.#bitOf(hash)
+      const at = this.#at + (bit >>> 3)
+      this.#bytes[at] = (this.#bytes[at] as number) | (1 << (bit & 7))
       hash = (hash + step) >>> 0
     }
   }
@@ -49,11 +53,16 @@ export class BloomFilter {
     let hash = tokenLow >>> 0
     const step = stepOf(tokenHigh, tokenLow)
     for (let left = this.#hashes; left > 0; left--) {
-      const bit = hash % this.#bitCount
-      if (((this.#bits[bit >>> 3] as number) & (1 << (bit & 7))) === 0) return false
+      const bit = this.#bitOf(hash)
+      if (((this.#bytes[this.#at + (bit >>> 3)] as number) & (1 << (bit & 7))) === 0) return false
       hash = (hash + step) >>> 0
     }
     return true
+  }
+
+  /** Unless all three are plainly unsigned, V8 takes the remainder of doubles, which is several times slower. */
+  #bitOf(hash: number): number {
+    return ((hash >>> 0) % (this.#bitCount >>> 0)) >>> 0
   }
 }
 

@@ -7,7 +7,7 @@ import { run as verify } from "../jobs/verify.ts"
 import { EVERY_ROW } from "../merge/partition-merge.ts"
 import { Machine, TABLE } from "../testing-machine.ts"
 import { BlockCache } from "./block-cache.ts"
-import { bringIn } from "./missing-blocks.ts"
+import { bringIn, bringInFrom } from "./missing-blocks.ts"
 import { writerOptions } from "./sstable-output.ts"
 import { SSTableSource } from "./sstable-source.ts"
 import { SSTableWriter } from "./sstable-writer.ts"
@@ -67,6 +67,21 @@ test("a cold read does not block for its filter block", async () => {
     expect(has(sstable, each)).toBe(true)
   }
   expect(blocking).toBe(0)
+})
+
+test("later rounds of a cold read ask only the files that lacked something, and none that was retired meanwhile", async () => {
+  const { high, low, key } = SAMPLE[0] as (typeof SAMPLE)[number]
+  const [warm, cold, retired] = [open(), open(), open()]
+  expect(has(warm, SAMPLE[0] as (typeof SAMPLE)[number])).toBe(true)
+  const asked: SSTable[] = []
+  const waiting = bringInFrom([warm, cold, retired], (sstable, into) => {
+    asked.push(sstable)
+    sstable.missing(TABLE, high, low, key, EVERY_ROW, false, into)
+  })
+  retired.retire()
+  await machine.settle(waiting as Promise<void>)
+  expect([warm, retired].map((sstable) => asked.filter((each) => each === sstable).length)).toEqual([1, 2])
+  expect(bringIn((into) => cold.missing(TABLE, high, low, key, EVERY_ROW, false, into))).toBeNull()
 })
 
 test("a damaged filter block is an error for reads and for verify, never an absent row", async () => {

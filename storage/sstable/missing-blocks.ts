@@ -16,6 +16,15 @@ export function bringIn(find: (into: MissingBlock[]) => void): Promise<void> | n
   return missing.length === 0 ? null : bringInRounds(find, missing)
 }
 
+/** The same for a read of one partition. Each round asks only the SSTables that lacked something in the one before: most have none of it. */
+export function bringInFrom(sstables: readonly SSTable[], find: (sstable: SSTable, into: MissingBlock[]) => void): Promise<void> | null {
+  let lacking = sstables
+  return bringIn((into) => {
+    for (const sstable of lacking) find(sstable, into)
+    lacking = lacking.filter((sstable) => into.some(({ table }) => table === sstable))
+  })
+}
+
 async function bringInRounds(find: (into: MissingBlock[]) => void, first: MissingBlock[]): Promise<void> {
   let missing = first
   for (let round = 1; missing.length > 0; round++) {

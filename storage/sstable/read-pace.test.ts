@@ -12,14 +12,14 @@ class Reads {
     clock.monotonicMs = () => this.#nowMs
     this.#pace = new ReadPace(clock, alwaysWait)
   }
-  blocking(reads: number): number {
+  blocking(reads: number, isAhead = false): number {
     let blocking = 0
     for (let read = 0; read < reads; read++) {
       if (this.#pace.shouldWait()) continue
       blocking++
       const start = this.#pace.begin()
       this.#nowMs += this.readMs
-      this.#pace.end(start)
+      this.#pace.end(start, isAhead)
     }
     return blocking
   }
@@ -41,6 +41,23 @@ test("quick reads block, slow ones wait, and the disk is tried ever more rarely 
   expect(reads.blocking(1)).toBe(1)
   reads.readMs = 0.01
   expect(reads.blocking(1000)).toBe(800)
+})
+
+test("a thread that loses its core for 3 ms now and then goes on blocking", () => {
+  const reads = new Reads(false)
+  for (let round = 0; round < 50; round++) {
+    reads.readMs = 3
+    expect(reads.blocking(1)).toBe(1)
+    reads.readMs = 0.005
+    expect(reads.blocking(300)).toBe(300)
+  }
+})
+
+test("a disk of which every block takes 0.2 ms is waited for, but not one that takes that long to read ahead", () => {
+  const reads = new Reads(false)
+  reads.readMs = 0.2
+  expect(reads.blocking(1000, true)).toBe(1000)
+  expect(reads.blocking(100_000)).toBeLessThan(60)
 })
 
 test("told to wait, it always does", () => {

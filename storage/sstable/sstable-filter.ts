@@ -7,17 +7,16 @@ import type { CachedBlock } from "./block-cache.ts"
 import { BloomFilter } from "./bloom-filter.ts"
 import { FILTER_ENTRY_BYTES } from "./sstable-format.ts"
 
-export class FilterBlock implements CachedBlock {
+export class FilterBlock extends BloomFilter implements CachedBlock {
   readonly bytes: Buffer
   readonly start: number
   readonly size: number
-  readonly filter: BloomFilter
 
   constructor(bytes: Buffer, start: number, size: number) {
+    super(bytes, start, size)
     this.bytes = bytes
     this.start = start
     this.size = size
-    this.filter = BloomFilter.decode(bytes.subarray(start, start + size))
   }
 
   movedTo(bytes: Buffer, start: number): FilterBlock {
@@ -39,17 +38,23 @@ export class FilterDirectory {
 
   /** The first filter block whose last token is not below this one; `count` when there is none. */
   blockOf(tokenHigh: number, tokenLow: number): number {
-    const entries = this.#entries
-    let low = 0
-    let high = this.count
+    const { count } = this
+    // Tokens are hashes. In a file that has all of the ring, where one lies in the ring says its block, or the one beside it.
+    const guess = Math.floor((tokenHigh / 2 ** 32 + 0.5) * count)
+    let low = guess > 1 && this.#endsBefore(guess - 2, tokenHigh, tokenLow) ? guess - 1 : 0
+    let high = guess + 1 < count && !this.#endsBefore(guess + 1, tokenHigh, tokenLow) ? guess + 1 : count
     while (low < high) {
       const middle = (low + high) >>> 1
-      const at = middle * FILTER_ENTRY_BYTES
-      const lastHigh = readInt32(entries, at)
-      if (lastHigh < tokenHigh || (lastHigh === tokenHigh && readUint32(entries, at + 4) < tokenLow >>> 0)) low = middle + 1
+      if (this.#endsBefore(middle, tokenHigh, tokenLow)) low = middle + 1
       else high = middle
     }
     return low
+  }
+
+  #endsBefore(block: number, tokenHigh: number, tokenLow: number): boolean {
+    const at = block * FILTER_ENTRY_BYTES
+    const lastHigh = readInt32(this.#entries, at)
+    return lastHigh < tokenHigh || (lastHigh === tokenHigh && readUint32(this.#entries, at + 4) < tokenLow >>> 0)
   }
 
   blockOffset(block: number): number {
@@ -75,7 +80,7 @@ export class SSTableFilter {
   /** False: the file has no partition of the token. May read a filter block: throws CorruptFileError, DiskError. */
   mayContain(tokenHigh: number, tokenLow: number): boolean {
     const block = this.directory.blockOf(tokenHigh, tokenLow)
-    return (block === this.directory.count ? this.#last : this.#load(block).filter).mayContain(tokenHigh, tokenLow)
+    return (block === this.directory.count ? this.#last : this.#load(block)).mayContain(tokenHigh, tokenLow)
   }
 
   /** Reads every filter block. Throws as `mayContain` does. */

@@ -1,7 +1,7 @@
 // A row of index entries in memory (sstable-format.ts): the summary of an SSTable, or one of its index blocks. Each entry tells
 // with what a block begins; binary searches over them need no other block.
 import type { Buffer } from "../../runtime/pure.ts"
-import { CorruptionError } from "../../data/bytes.ts"
+import { CorruptionError, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { CachedBlock } from "./block-cache.ts"
@@ -23,7 +23,7 @@ export class IndexBlock implements CachedBlock {
     this.start = start
     this.size = size
     const end = start + size
-    this.count = size < COUNT_BYTES ? 0 : bytes.readUInt32BE(end - COUNT_BYTES)
+    this.count = size < COUNT_BYTES ? 0 : readUint32(bytes, end - COUNT_BYTES)
     this.#offsets = end - COUNT_BYTES - OFFSET_BYTES * this.count
     if (this.count === 0 || this.#offsets < start) throw new CorruptionError("expected index entries", offset)
   }
@@ -38,8 +38,8 @@ export class IndexBlock implements CachedBlock {
     for (let entry = from; entry < to; entry++) {
       const at = this.#at(entry)
       const isWhole = at === expected && at + INDEX_ENTRY_BYTES <= this.#offsets
-      const size = isWhole ? this.bytes.readUInt32BE(at) : 0
-      if (!isWhole || size !== INDEX_ENTRY_BYTES + this.bytes.readUInt16BE(at + 6) + this.bytes.readUInt16BE(at + 28)) {
+      const size = isWhole ? readUint32(this.bytes, at) : 0
+      if (!isWhole || size !== INDEX_ENTRY_BYTES + readUint16(this.bytes, at + 6) + readUint16(this.bytes, at + 28)) {
         throw new CorruptionError("expected an index entry", offset)
       }
       expected = at + size
@@ -52,25 +52,25 @@ export class IndexBlock implements CachedBlock {
   /** Where the block that the entry speaks of is stored. */
   blockOffset(entry: number): number {
     const at = this.#at(entry)
-    return this.bytes.readUInt32BE(at + 16) * 2 ** 32 + this.bytes.readUInt32BE(at + 20)
+    return readUint32(this.bytes, at + 16) * 2 ** 32 + readUint32(this.bytes, at + 20)
   }
   storedSize(entry: number): number {
-    return this.bytes.readUInt32BE(this.#at(entry) + 24)
+    return readUint32(this.bytes, this.#at(entry) + 24)
   }
   /** Whether the block begins within a partition that an earlier one began. */
   continues(entry: number): boolean {
     return ((this.bytes[this.#at(entry) + 4] as number) & INDEX_FLAG.continues) !== 0
   }
   tokenHigh(entry: number): number {
-    return this.bytes.readInt32BE(this.#at(entry) + 8)
+    return readInt32(this.bytes, this.#at(entry) + 8)
   }
   tokenLow(entry: number): number {
-    return this.bytes.readUInt32BE(this.#at(entry) + 12)
+    return readUint32(this.bytes, this.#at(entry) + 12)
   }
   /** A view. */
   key(entry: number): Buffer {
     const from = this.#at(entry) + INDEX_ENTRY_BYTES
-    return this.bytes.subarray(from, from + this.bytes.readUInt16BE(from - INDEX_ENTRY_BYTES + 6))
+    return this.bytes.subarray(from, from + readUint16(this.bytes, from - INDEX_ENTRY_BYTES + 6))
   }
 
   /** How many of the entries from `from` on lie before (token, key), plus `from`. A null key lies before all keys of the token. */
@@ -116,24 +116,24 @@ export class IndexBlock implements CachedBlock {
   compare(entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const at = this.#at(entry)
     const bytes = this.bytes
-    const high = bytes.readInt32BE(at + 8)
+    const high = readInt32(bytes, at + 8)
     if (high !== tokenHigh) return high < tokenHigh ? -1 : 1
-    const low = bytes.readUInt32BE(at + 12)
+    const low = readUint32(bytes, at + 12)
     if (low !== tokenLow) return low < tokenLow ? -1 : 1
     if (key === null) return 0
     const from = at + INDEX_ENTRY_BYTES
-    return bytes.compare(key, 0, key.length, from, from + bytes.readUInt16BE(at + 6))
+    return bytes.compare(key, 0, key.length, from, from + readUint16(bytes, at + 6))
   }
 
   #rowIsBefore(entry: number, prefix: Uint8Array, side: number, table: TableSchema): boolean {
     const at = this.#at(entry)
     // A block that begins with a range tombstone lies before all rows.
     if (((this.bytes[at + 4] as number) & INDEX_FLAG.atRow) === 0) return true
-    const from = at + INDEX_ENTRY_BYTES + this.bytes.readUInt16BE(at + 6)
-    return compareToBound(this.bytes, from, from + this.bytes.readUInt16BE(at + 28), prefix, side, table.compareClustering) < 0
+    const from = at + INDEX_ENTRY_BYTES + readUint16(this.bytes, at + 6)
+    return compareToBound(this.bytes, from, from + readUint16(this.bytes, at + 28), prefix, side, table.compareClustering) < 0
   }
 
   #at(entry: number): number {
-    return this.start + this.bytes.readUInt32BE(this.#offsets + OFFSET_BYTES * entry)
+    return this.start + readUint32(this.bytes, this.#offsets + OFFSET_BYTES * entry)
   }
 }

@@ -40,7 +40,7 @@ export function* readSections(file: ReadFile, path: string): Steps<Sections> {
     throw new DataDirectoryError(`${verdict}_format`, message)
   }
   const footer = decodeFooter(readAt(file, Math.max(file.size - FOOTER_BYTES, 0), FOOTER_BYTES), file.size)
-  const lastFilter = BloomFilter.decode(yield* readSection(file, footer.filter, "filter"))
+  const lastFilter = new BloomFilter(yield* readSection(file, footer.filter, "filter"))
   const statistics = JSON.parse((yield* readSection(file, footer.statistics, "statistics")).toString()) as SSTableStatistics
   const summary = yield* readSummary(file, footer.summary, footer.blocks)
   const dictionary = yield* readSection(file, footer.dictionary, "dictionary")

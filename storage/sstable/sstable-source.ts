@@ -80,19 +80,20 @@ export class SSTableSource implements PartitionSource {
     const block = (this.#sstable as SSTable).block(start)
     const partition = block.find(tokenHigh, tokenLow, key)
     if (partition < 0) return false
-    this.openAt(start, partition, tokenHigh, tokenLow, key)
+    this.openAt(start, block, partition, tokenHigh, tokenLow, key)
     return true
   }
 
-  /** Opens the partition whose header has this number within the block. */
-  openAt(start: number, partition: number, tokenHigh: number, tokenLow: number, key: Buffer): this {
+  /** Opens the partition whose header has this number within the block, which is number `start`. */
+  openAt(start: number, block: SSTableBlock, partition: number, tokenHigh: number, tokenLow: number, key: Buffer): this {
     this.#startBlock = start
-    this.#lastBlock = (this.#sstable as SSTable).index.lastBlock(start, tokenHigh, tokenLow, key)
+    this.#lastBlock = partition + 1 < block.partitionCount ? start : (this.#sstable as SSTable).index.lastBlock(start, tokenHigh, tokenLow, key)
     this.#partition = partition
     this.#behindPlace = -1
-    this.#blockIndex = -1
+    this.#block = block
+    this.#blockIndex = start
+    this.#inOrder = 0
     this.#staticBlock = null
-    const block = this.#load(start)
     const header = block.partitionEntry(partition)
     this.deletion = block.flags(header) === PARTITION_DELETED_FLAG ? deletionAt(block.bytes, block.at(header) + PARTITION_HEADER_BYTES) : null
     this.#readHead(this.#next(start * PLACE + header))
@@ -330,7 +331,8 @@ export class SSTableCursor implements PartitionCursor {
   }
 
   open(): PartitionSource {
-    return this.#source.reset(this.#sstable, this.#table, this.#ahead).openAt(this.#blockIndex, this.#partition, this.tokenHigh, this.tokenLow, this.key)
+    const source = this.#source.reset(this.#sstable, this.#table, this.#ahead)
+    return source.openAt(this.#blockIndex, this.#load(this.#blockIndex), this.#partition, this.tokenHigh, this.tokenLow, this.key)
   }
   close(): void {
     this.#source.close()
