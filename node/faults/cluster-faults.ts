@@ -90,7 +90,9 @@ export class ClusterFaults {
   tellAll(): Promise<void> {
     return this.#inTurn(async () => void (await Promise.all(this.#nodes.map((node) => this.#tell(node)))))
   }
+  /** For a node that has started or goes on. While there never was a fault it has missed none, and loading `fetch` would delay the start. */
   tell(node: FaultyNode): Promise<void> {
+    if (this.#lastNumber === 0) return Promise.resolve()
     return this.#inTurn(() => this.#tell(node))
   }
 

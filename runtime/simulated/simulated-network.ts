@@ -225,8 +225,8 @@ export class SimulatedHub {
     }
   }
 
-  /** Calls `done` once for each time the network delivers, once or twice, or once with false when it loses the message. */
-  transport(from: NodeId, to: NodeId, done: (isDelivered: boolean) => void): void {
+  /** Calls `done` once for each time the network delivers, once or twice, or once with false when it loses the message. Returns how often. */
+  transport(from: NodeId, to: NodeId, done: (isDelivered: boolean) => void): number {
     const pair = this.pair(from, to)
     const { dropRate, duplicateRate, delayMinMs, delayMaxMs } = pair.conditions ?? this.conditions
     const isDropped = this.random.float() < dropRate || pair.isCut
@@ -236,6 +236,7 @@ export class SimulatedHub {
       const delayMs = stalledMs + delayMinMs + this.random.float() * (delayMaxMs - delayMinMs)
       this.scheduler.schedule(Math.max(Math.round(delayMs * 1000), 1), () => done(!isDropped && !pair.isCut))
     }
+    return copies
   }
 
   #later(pair: Pair, owner: SimulatedNetwork, delayMs: number, fn: () => void): void {
@@ -361,22 +362,22 @@ export class SimulatedNetwork implements NodeNetwork {
     const copy = copyOf(bytes)
     let isQueued = true
     queue.bytes += copy.length
-    hub.transport(this.machine, machine, (isDelivered) => {
+    const copies = hub.transport(this.machine, machine, (isDelivered) => {
       if (isQueued) queue.bytes -= copy.length
       isQueued = false
-      if (isDelivered) receiver.deliver(this.#self, lane, copy)
+      if (isDelivered) receiver.deliver(this.#self, lane, copies === 1 ? copy : copyOf(copy))
     })
     return true
   }
 
-  deliver(from: NodeId, lane: Lane, bytes: Uint8Array): void {
+  /** The bytes are overwritten afterwards. */
+  deliver(from: NodeId, lane: Lane, bytes: Buffer): void {
     if (!this.isRunning) return
     if (this.isPaused) return void this.#clock.after(0, () => this.deliver(from, lane, bytes))
     this.#hub.trace?.message(this.#hub.scheduler.nowMicros, from, this.#self, lane, bytes)
     this.#hub.scheduler.actor = this.#clock
-    const own = copyOf(bytes)
-    this.#handlers?.message(from, lane, own)
-    spoil(own)
+    this.#handlers?.message(from, lane, bytes)
+    spoil(bytes)
   }
 
   announce(peer: NodeId, machine: NodeId, up: boolean): void {
@@ -395,7 +396,7 @@ export class SimulatedNetwork implements NodeNetwork {
       this.#clock.after(timeoutMs, () => fail("no answer in time"))
       const other = hub.machineAt(target)
       if (other === null) return
-      const back = (fn: () => void): void => hub.transport(other.machine, this.machine, (isAnswered) => {
+      const back = (fn: () => void): void => void hub.transport(other.machine, this.machine, (isAnswered) => {
         if (isAnswered && this.isAlive && !this.isPaused) fn()
       })
       hub.transport(this.machine, other.machine, (isAsked) => {
