@@ -5,7 +5,8 @@
 //     [--cold-keys 2900000] [--heap 4G] [--chart peers.svg]
 //
 // For each workload: both servers run it until their rates stand still; then rounds in which they take turns at being first, of which
-// medians count; then both get 80 % of Cassandra's rate in an open loop, for the latencies.
+// medians count; then as many rounds at 80 % of Cassandra's rate in an open loop, for the latencies. In these the server that is not
+// measured is paused: what one compacts or collects after its turn would be in the other's percentiles.
 import { execFileSync } from "node:child_process"
 import { writeFileSync } from "node:fs"
 import { availableParallelism, cpus, loadavg, totalmem } from "node:os"
@@ -92,12 +93,27 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
   const rate = (server: ServerProcess): number => median(of(server).map(({ requestsPerSecond }) => requestsPerSecond))
   const cpuUs = (server: ServerProcess): number => median(of(server).map(({ serverAllUs }) => serverAllUs ?? Number.NaN))
   const open = { ...load, rate: LATENCY_SHARE * rate(peer) }
-  const [oursOpen, peerOpen] = [await runLoad({ ...ours.target, ...open }), await runLoad({ ...peer.target, ...open })]
-  const errors = [[...of(ours), oursOpen], [...of(peer), peerOpen]].map((runs) => runs.reduce((sum, run) => sum + run.errors, 0))
+  const oursOpen: LoadResult[] = []
+  const peerOpen: LoadResult[] = []
+  for (let round = 0; round < rounds; round++) {
+    peerOpen.push(await whilePaused(ours, () => runLoad({ ...peer.target, ...open })))
+    oursOpen.push(await whilePaused(peer, () => runLoad({ ...ours.target, ...open })))
+  }
+  const p99Ms = (runs: readonly LoadResult[]): number => median(runs.map((run) => run.p99Ms))
+  const errors = [[...of(ours), ...oursOpen], [...of(peer), ...peerOpen]].map((runs) => runs.reduce((sum, run) => sum + run.errors, 0))
   return {
     workload, Belvedere: rate(ours), Cassandra: rate(peer), "bare protocol": rate(bare),
     "CPU us": cpuUs(ours), "Cassandra's us": cpuUs(peer), "CPU ratio": cpuUs(peer) / cpuUs(ours),
-    "p99 ms at 80 %": oursOpen.p99Ms, "Cassandra's ms": peerOpen.p99Ms, errors: errors.join(" / "), warm: areWarm.every(Boolean) ? "yes" : "no",
+    "p99 ms at 80 %": p99Ms(oursOpen), "Cassandra's ms": p99Ms(peerOpen), errors: errors.join(" / "), warm: areWarm.every(Boolean) ? "yes" : "no",
+  }
+}
+
+async function whilePaused<T>({ pid }: ServerProcess, work: () => Promise<T>): Promise<T> {
+  process.kill(pid, "SIGSTOP")
+  try {
+    return await work()
+  } finally {
+    process.kill(pid, "SIGCONT")
   }
 }
 

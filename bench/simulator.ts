@@ -1,9 +1,14 @@
 // Events of the simulator for each second of CPU time, all threads counted; and what an embedded cluster takes.
 import { createSimulation } from "../runtime/simulated/simulation.ts"
 import { startCluster } from "../simulation/embedded/start-cluster.ts"
+import { drawScenario } from "../simulation/scenario/draw-scenario.ts"
 import { parseScenario } from "../simulation/scenario/parse-scenario.ts"
 import { simulate } from "../simulation/scenario/simulate.ts"
 import { median, printTable } from "./report.ts"
+
+const WARM_UPS = 3
+const ROUNDS = 5
+const DRAWN_SEEDS = 8
 
 export async function benchSimulator(): Promise<void> {
   await benchEmbedded()
@@ -12,17 +17,28 @@ export async function benchSimulator(): Promise<void> {
     "timers alone": timers,
     "five idle nodes": scenario("cluster nodes=5\nwait 10m"),
     "three nodes under load": scenario("load counters sets\nwait 30s\ncheck"),
+    "seeds of `simulate`": drawnSeeds,
   }
   const rows = []
   for (const [name, run] of Object.entries(runs)) {
-    // The first time is the compiler's.
-    await run()
-    const before = process.cpuUsage()
-    const events = await run()
-    const { user, system } = process.cpuUsage(before)
-    rows.push({ simulator: name, events, "events/s": events / ((user + system) / 1e6) })
+    // The first times are the compiler's.
+    for (let round = 0; round < WARM_UPS; round++) await run()
+    const rates: number[] = []
+    while (rates.length < ROUNDS) {
+      const before = process.cpuUsage()
+      const events = await run()
+      const { user, system } = process.cpuUsage(before)
+      rates.push(events / ((user + system) / 1e6))
+    }
+    rows.push({ simulator: name, "events/s": median(rates), least: Math.min(...rates), most: Math.max(...rates) })
   }
   printTable(rows)
+}
+
+async function drawnSeeds(): Promise<number> {
+  let events = 0
+  for (let seed = 1; seed <= DRAWN_SEEDS; seed++) events += (await simulate(parseScenario(drawScenario(seed)), seed)).events
+  return events
 }
 
 async function timers(): Promise<number> {

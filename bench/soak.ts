@@ -3,7 +3,7 @@
 //
 //   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A] [--filled]
 //
-// --filled writes every key first. Without it the table grows, and ever more reads find a row and must fetch its block.
+// --filled writes every key first, and lets compaction finish. Without it the table grows, and ever more reads find a row and must fetch its block.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { DEFAULTS } from "../node/settings/config.ts"
@@ -12,6 +12,7 @@ import { SCHEMA, readRow, rowsInOrder, writeRow } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
+import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
   periods: { type: "string", default: "10" }, seconds: { type: "string", default: "60" }, keys: { type: "string", default: "20000000" },
@@ -22,6 +23,7 @@ const LEAST_THROUGHPUT = 0.85
 const MOST_GROWTH = 1.1
 const MOST_BEHIND = 20
 const LOOK_EVERY_MS = 1000
+const LONGEST_SETTLING_MS = 600_000
 
 export async function benchSoak(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
@@ -29,7 +31,7 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
   const periods: Awaited<ReturnType<typeof runPeriod>>[] = []
   try {
     await createBenchKeyspace(server, SCHEMA)
-    if (values.filled === true) await runLoad({ ...server.target, ...rowsInOrder(Number(values.keys)), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
+    if (values.filled === true) await fill(server, Number(values.keys))
     while (periods.length < Number(values.periods)) {
       periods.push(await runPeriod(server, periods.length + 1, Number(values.keys), Number(values.seconds)))
       console.log(JSON.stringify(periods.at(-1)))
@@ -50,6 +52,12 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
   ] as const
   printTable(checks.map(([check, found, holds]) => ({ check, found, holds: holds ? "yes" : "NO" })))
   if (checks.some(([, , holds]) => !holds)) process.exitCode = 1
+}
+
+/** A first period that compacted what the filling has left would be slow, and an easy measure for the last. */
+async function fill({ target, pid }: ServerProcess, keys: number): Promise<void> {
+  await runLoad({ ...target, ...rowsInOrder(keys), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
+  await untilIdle(pid, LONGEST_SETTLING_MS)
 }
 
 /** Memory and backlog are the highest that were seen. */
