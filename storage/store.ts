@@ -176,7 +176,7 @@ export class Store implements LocalStore {
       const own = ownReadCommand(command)
       const { high, low } = target.token
       const key = asBuffer(own.target.kind === "partition" ? own.target.key : target.key)
-      const waiting = bringInFrom(table.sstables, (sstable, into) => sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into))
+      const waiting = bringInFrom(table, (sstable, into) => sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into))
       if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(own, sink, null))
     }
     return this.#run(command, sink, null)

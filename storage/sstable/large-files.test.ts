@@ -69,19 +69,21 @@ test("a cold read does not block for its filter block", async () => {
   expect(blocking).toBe(0)
 })
 
-test("later rounds of a cold read ask only the files that lacked something, and none that was retired meanwhile", async () => {
+test("later rounds of a cold read ask only the files that lacked something, and those that have taken their place", async () => {
   const { high, low, key } = SAMPLE[0] as (typeof SAMPLE)[number]
-  const [warm, cold, retired] = [open(), open(), open()]
+  const [warm, compacted, output] = [open(), open(), open()]
   expect(has(warm, SAMPLE[0] as (typeof SAMPLE)[number])).toBe(true)
+  const table = { sstables: [warm, compacted] }
   const asked: SSTable[] = []
-  const waiting = bringInFrom([warm, cold, retired], (sstable, into) => {
+  const waiting = bringInFrom(table, (sstable, into) => {
     asked.push(sstable)
     sstable.missing(TABLE, high, low, key, EVERY_ROW, false, into)
   })
-  retired.retire()
+  table.sstables = [warm, output]
+  compacted.retire()
   await machine.settle(waiting as Promise<void>)
-  expect([warm, retired].map((sstable) => asked.filter((each) => each === sstable).length)).toEqual([1, 2])
-  expect(bringIn((into) => cold.missing(TABLE, high, low, key, EVERY_ROW, false, into))).toBeNull()
+  expect([warm, compacted].map((sstable) => asked.filter((each) => each === sstable).length)).toEqual([2, 1])
+  expect(bringIn((into) => output.missing(TABLE, high, low, key, EVERY_ROW, false, into))).toBeNull()
 })
 
 test("a damaged filter block is an error for reads and for verify, never an absent row", async () => {

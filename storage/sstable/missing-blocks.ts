@@ -16,12 +16,14 @@ export function bringIn(find: (into: MissingBlock[]) => void): Promise<void> | n
   return missing.length === 0 ? null : bringInRounds(find, missing)
 }
 
-/** The same for a read of one partition. Each round asks only the SSTables that lacked something in the one before: most have none of it. */
-export function bringInFrom(sstables: readonly SSTable[], find: (sstable: SSTable, into: MissingBlock[]) => void): Promise<void> | null {
-  let lacking = sstables
+/** The same for a read of one partition. Most SSTables have none of it, so one that lacked nothing is not asked again, unless the table has other files by then. */
+export function bringInFrom(table: { readonly sstables: readonly SSTable[] }, find: (sstable: SSTable, into: MissingBlock[]) => void): Promise<void> | null {
+  let all = table.sstables
+  let lacking = all
   return bringIn((into) => {
+    if (table.sstables !== all) lacking = all = table.sstables
     for (const sstable of lacking) find(sstable, into)
-    lacking = lacking.filter((sstable) => into.some(({ table }) => table === sstable))
+    lacking = lacking.filter((sstable) => into.some((block) => block.table === sstable))
   })
 }
 

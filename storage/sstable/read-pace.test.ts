@@ -60,6 +60,18 @@ test("a disk of which every block takes 0.2 ms is waited for, but not one that t
   expect(reads.blocking(100_000)).toBeLessThan(60)
 })
 
+test("a scan of what is cached does not hide slow reads beside it", () => {
+  const reads = new Reads(false)
+  let slow = 0
+  for (let round = 0; round < 10_000; round++) {
+    reads.readMs = 4
+    slow += reads.blocking(1)
+    reads.readMs = 0.02
+    reads.blocking(9, true)
+  }
+  expect(slow).toBeLessThan(30)
+})
+
 test("told to wait, it always does", () => {
   expect(new Reads(true).blocking(10)).toBe(0)
 })

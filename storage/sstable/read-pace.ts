@@ -40,7 +40,9 @@ export class ReadPace {
     return this.#clock.monotonicMs()
   }
   end(startMs: number, isAhead: boolean): void {
-    const owedMs = this.#owedMs + this.#clock.monotonicMs() - startMs - (isAhead ? AHEAD_MS : BLOCK_MS)
+    const overMs = this.#clock.monotonicMs() - startMs - (isAhead ? AHEAD_MS : BLOCK_MS)
+    // A quick read saves one callback, however much it brings: a scan of what is cached must not pay for slow reads beside it.
+    const owedMs = this.#owedMs + Math.max(overMs, -BLOCK_MS)
     this.#owedMs = Math.min(Math.max(owedMs, 0), MOST_OWED_MS)
     if (owedMs <= 0) this.#carefulNext = FIRST_CAREFUL_READS
     if (owedMs <= MOST_OWED_MS) return

@@ -125,7 +125,7 @@ export class SSTable {
    * loaded. What else is needed (a slice over many blocks) is read when it comes.
    */
   missing(table: TableSchema, tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[], reversed: boolean, into: MissingBlock[]): void {
-    if (this.#isRetired || !this.mayHaveRows(slices, table) || this.#isFilterMissing(tokenHigh, tokenLow, into)) return
+    if (!this.mayHaveRows(slices, table) || this.#isFilterMissing(tokenHigh, tokenLow, into)) return
     if (!this.filter.mayContain(tokenHigh, tokenLow)) return
     const { index } = this
     if (this.#isIndexMissing(index.indexBlockOf(tokenHigh, tokenLow, key), into)) return
