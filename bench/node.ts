@@ -19,7 +19,7 @@ import { type LoadResult, runLoad } from "./load.ts"
 import { SCHEMA, type Workload, choose, mergedSlice, workloads } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, flush, runningServer, startBareServer, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, nodetool, runningServer, startBareServer, startNode } from "./server-process.ts"
 import { benchSustained } from "./sustained.ts"
 
 export interface NodeFigure extends LoadResult {
@@ -128,7 +128,7 @@ async function fillFor({ fill, afterFlush }: Workload, { target }: ServerProcess
   const load = { ...target, connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 }
   if (fill !== undefined) await runLoad({ ...load, ...fill })
   if (afterFlush === undefined) return
-  await flush(target.address)
+  await nodetool(target.address, "flush")
   await runLoad({ ...load, ...afterFlush })
 }
 

@@ -17,6 +17,7 @@ import { type Load, type LoadResult, runLoad } from "./load.ts"
 import { MORE_SCHEMA, SCHEMA, type Workload, choose, moreWorkloads, workloads } from "./node-workloads.ts"
 import { median, printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode } from "./server-process.ts"
+import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
   only: { type: "string" }, shapes: { type: "string" }, seconds: { type: "string", default: "5" }, rounds: { type: "string", default: "3" },
@@ -29,6 +30,8 @@ const OPTIONS = {
 const STEADY_RUNS = 3
 const STEADY_SPREAD = 1.1
 const LATENCY_SHARE = 0.8
+/** For what the saturating rounds have left to do. */
+const LONGEST_SETTLING_MS = 15_000
 const SERIES = ["Belvedere", "Cassandra", "bare protocol"] as const
 
 type Servers = Readonly<Record<"ours" | "peer" | "bare", ServerProcess>>
@@ -95,9 +98,10 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
   const open = { ...load, rate: LATENCY_SHARE * rate(peer) }
   const oursOpen: LoadResult[] = []
   const peerOpen: LoadResult[] = []
+  await Promise.all([ours, peer].map(({ pid }) => untilIdle(pid, LONGEST_SETTLING_MS)))
   for (let round = 0; round < rounds; round++) {
-    peerOpen.push(await whilePaused(ours, () => runLoad({ ...peer.target, ...open })))
     oursOpen.push(await whilePaused(peer, () => runLoad({ ...ours.target, ...open })))
+    peerOpen.push(await whilePaused(ours, () => runLoad({ ...peer.target, ...open })))
   }
   const p99Ms = (runs: readonly LoadResult[]): number => median(runs.map((run) => run.p99Ms))
   const errors = [[...of(ours), ...oursOpen], [...of(peer), ...peerOpen]].map((runs) => runs.reduce((sum, run) => sum + run.errors, 0))
@@ -109,11 +113,16 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
 }
 
 async function whilePaused<T>({ pid }: ServerProcess, work: () => Promise<T>): Promise<T> {
-  process.kill(pid, "SIGSTOP")
+  // A process that is paused would outlive Ctrl-C.
+  const interrupted = (): void => {
+    process.kill(pid, "SIGCONT")
+    process.kill(process.pid, "SIGINT")
+  }
+  process.once("SIGINT", interrupted).kill(pid, "SIGSTOP")
   try {
     return await work()
   } finally {
-    process.kill(pid, "SIGCONT")
+    process.off("SIGINT", interrupted).kill(pid, "SIGCONT")
   }
 }
 

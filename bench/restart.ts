@@ -14,7 +14,7 @@ import { runLoad } from "./load.ts"
 import { SCHEMA, rowsInOrder } from "./node-workloads.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, flush, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, nodetool, startNode } from "./server-process.ts"
 import { inDirectory } from "./storage-measure.ts"
 
 const OPTIONS = {
@@ -41,7 +41,7 @@ export async function benchRestart(args: readonly string[]): Promise<void> {
     try {
       await createBenchKeyspace(server, [...SCHEMA, NOT_COMPACTED])
       await write(values.rows)
-      await flush(values.address)
+      await nodetool(values.address, "flush")
       await server.stop()
       console.log(`${values.gigabytes} GB in ${addLinks(`${directory}/data`, Number(values.gigabytes) * 1e9)} SSTables`)
       const clean = await restart("a clean stop")

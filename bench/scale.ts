@@ -1,8 +1,9 @@
-// The storage engine at sizes that this machine may have no disk for (docs/scale.md).
+// A node, or its storage engine, at sizes that this machine may have no disk for (docs/scale.md).
 //
-//   npm run bench -- scale [--only huge,tables] [--gigabytes 500] [--tables 10000] [--rows 100000]
+//   npm run bench -- scale [--only huge,tables,schema,wide] [--gigabytes 500] [--tables 10000] [--rows 100000] [--partition-gigabytes 10]
 //
 // huge: one SSTable of so many gigabytes, as a sparse file. tables: so many tables, and so many rows written to them in turn.
+// schema and wide go through CQL (scale-node.ts), take minutes, and run only when they are named.
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -13,13 +14,14 @@ import { SSTable } from "../storage/sstable/sstable.ts"
 import { hugeTail } from "../storage/sstable/testing-huge.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
+import { largeSchema, widePartition } from "./scale-node.ts"
 import { withStoreOptions } from "./storage-belvedere.ts"
 import { inDirectory, turn } from "./storage-measure.ts"
 import { benchTable, mutationAt } from "./storage-rows.ts"
 
 const OPTIONS = {
   only: { type: "string", default: "huge,tables" }, gigabytes: { type: "string", default: "500" },
-  tables: { type: "string", default: "10000" }, rows: { type: "string", default: "100000" },
+  tables: { type: "string", default: "10000" }, rows: { type: "string", default: "100000" }, "partition-gigabytes": { type: "string", default: "10" },
 } as const
 const ROWS_PER_TURN = 1000
 
@@ -28,6 +30,8 @@ export async function benchScale(args: readonly string[]): Promise<void> {
   const only = values.only.split(",")
   if (only.includes("tables")) await inDirectory((directory) => manyTables(directory, Number(values.tables), Number(values.rows)))
   if (only.includes("huge")) await inDirectory((directory) => hugeFile(directory, Number(values.gigabytes) * 1e9))
+  if (only.includes("schema")) await largeSchema(Number(values.tables))
+  if (only.includes("wide")) await widePartition(Number(values["partition-gigabytes"]) * 1e9)
 }
 
 async function hugeFile(directory: string, bytes: number): Promise<void> {

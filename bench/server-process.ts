@@ -88,6 +88,6 @@ async function stop(child: ChildProcess, directory: string | null): Promise<void
   if (directory !== null) rmSync(directory, { recursive: true, force: true })
 }
 
-export async function flush(address: string): Promise<void> {
-  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", address, "flush"])
+export async function nodetool(address: string, ...words: string[]): Promise<void> {
+  await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "--host", address, ...words])
 }

@@ -48,6 +48,7 @@ function sstables(server: ServerProcess): { readonly "SSTables written": number;
   return { "SSTables written": Math.max(0, ...names.map((name) => Number(/(\d+)\.sst$/.exec(name)?.[1] ?? 0))), "SSTables left": names.length }
 }
 
+/** Says so when the process is still busy at the limit. */
 export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise<void> {
   let before = cpuTime(pid).allUs
   let quiet = 0
@@ -57,4 +58,5 @@ export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise
     quiet = now - before < SETTLE_POLL_MS * 1000 * IDLE_SHARE && !isRunnable(pid) ? quiet + 1 : 0
     before = now
   }
+  if (quiet < 2) console.error(`process ${pid} is still busy after ${limitMs / 1000} s`)
 }
