@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest"
 import { canonicalJson } from "./canonical-json.ts"
 import { resolveSchema, resolveTable, schemaVersion } from "./resolve-schema.ts"
-import type { ColumnDescriptor, SchemaDescriptor, TableDescriptor } from "./schema.ts"
+import type { ColumnDescriptor, Schema, SchemaDescriptor, TableDescriptor } from "./schema.ts"
 import { BASE, makeView } from "./testdata/view-tables.ts"
 
 const base = BASE.descriptor
@@ -32,6 +32,17 @@ describe("a resolved schema", () => {
     expect(table?.views[0]).toBe(resolved.table("k", "y"))
     expect(table?.kind).toBe("table")
     expect(table?.views[0]?.views).toEqual([])
+  })
+
+  test("takes over the tables that are as before, unless they have or had views", () => {
+    const [plain, altered] = [{ ...base, id: 1003, name: "plain" }, { ...base, id: 1004, name: "altered" }]
+    const after = (previous: Schema | null, ...tables: TableDescriptor[]): Schema => resolveSchema({ ...schema, keyspaces: [{ ...schema.keyspaces[0]!, tables }] }, [], null, previous)
+    const first = after(null, base, plain, altered)
+    const second = after(first, base, view("y", 1001), plain, { ...altered, epoch: 7 })
+    expect(second.table("k", "plain")).toBe(first.table("k", "plain"))
+    expect(second.table("k", "altered")?.descriptor.epoch).toBe(7)
+    expect(second.table("k", "base")?.views).toHaveLength(1)
+    expect(after(second, base).table("k", "base")?.views).toEqual([])
   })
 
   test("system keyspaces are part of it, but not of its version", () => {
@@ -71,6 +82,15 @@ describe("the version", () => {
     expect(schemaVersion(shuffled)).toBe(version)
     const changed = { ...schema, keyspaces: [{ ...schema.keyspaces[0]!, durableWrites: false }] }
     expect(schemaVersion(changed)).not.toBe(version)
+  })
+
+  test("reads a table once, however many schemas have it, and tells a table that differs", () => {
+    let reads = 0
+    const watched = new Proxy(base, { ownKeys: (table) => (reads++, Reflect.ownKeys(table)) })
+    const versionOf = (...tables: TableDescriptor[]): string => schemaVersion({ ...schema, keyspaces: [{ ...schema.keyspaces[0]!, tables }] })
+    const versions = [versionOf(watched), versionOf(watched, view("y", 1001)), versionOf(watched, view("z", 1001)), versionOf({ ...base, epoch: 99 })]
+    expect(new Set(versions).size).toBe(4)
+    expect(reads).toBe(1)
   })
 
   test("canonical JSON", () => {

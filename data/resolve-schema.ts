@@ -1,5 +1,6 @@
-// From descriptors to the schema that code works with. Cold: runs once per schema change on every node.
-import { assert, md5 } from "../runtime/pure.ts"
+// From descriptors to the schema that code works with. It runs once per schema change on every node, on the event loop: so what
+// is known of tables that have not changed is taken over. Descriptors are never changed in place.
+import { assert, md5, md5Text } from "../runtime/pure.ts"
 import { canonicalJson } from "./canonical-json.ts"
 import { clusteringComparator } from "./comparator.ts"
 import { droppedCells } from "./dropped-cells.ts"
@@ -76,12 +77,15 @@ function resolveIndex(base: TableDescriptor, descriptor: IndexDescriptor): Index
   }
 }
 
-/** A keyspace with its views attached to their base tables. */
-export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false, evaluatorOf: EvaluatorOf = null): KeyspaceSchema {
+/** A keyspace with its views attached to their base tables. Those without views that `previous` has of the same descriptor are the same objects. */
+export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false, evaluatorOf: EvaluatorOf = null, previous: Schema | null = null): KeyspaceSchema {
   const views = descriptor.tables.filter((table) => table.view !== null).map((table) => resolveTable(table))
-  const tables = descriptor.tables
-    .filter((table) => table.view === null)
-    .map((table) => resolveTable(table, views.filter((view) => view.view?.baseTable === table.id), virtual, evaluatorOf))
+  const viewsByBase = Map.groupBy(views, ({ view }) => view?.baseTable)
+  const tables = descriptor.tables.filter((table) => table.view === null).map((table) => {
+    const own = viewsByBase.get(table.id)
+    const known = previous?.tableById(table.id)
+    return own === undefined && known?.descriptor === table && known.views.length === 0 ? known : resolveTable(table, own, virtual, evaluatorOf)
+  })
   const all = [...tables, ...views].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
     name: descriptor.name,
@@ -95,15 +99,18 @@ export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false,
   }
 }
 
-/** The user's keyspaces and the system's, which every release brings itself; of one that was altered the descriptor says how it is replicated. */
-export function resolveSchema(descriptor: SchemaDescriptor, system: readonly KeyspaceSchema[], evaluatorOf: EvaluatorOf = null): Schema {
+/**
+ * The user's keyspaces and the system's, which every release brings itself; of one that was altered the descriptor says how it is replicated.
+ * REQUIRES: `previous` was resolved with the same `evaluatorOf`.
+ */
+export function resolveSchema(descriptor: SchemaDescriptor, system: readonly KeyspaceSchema[], evaluatorOf: EvaluatorOf = null, previous: Schema | null = null): Schema {
   const keyspaces = new Map<string, KeyspaceSchema>()
   for (const keyspace of system) keyspaces.set(keyspace.name, keyspace)
   for (const keyspace of descriptor.keyspaces) {
     const known = keyspaces.get(keyspace.name)
     assert(known === undefined || (system.includes(known) && keyspace.tables.length === 0), `keyspace ${keyspace.name} is there once`)
     const { replication, durableWrites } = keyspace
-    keyspaces.set(keyspace.name, known === undefined ? resolveKeyspace(keyspace, false, evaluatorOf) : { ...known, replication, durableWrites })
+    keyspaces.set(keyspace.name, known === undefined ? resolveKeyspace(keyspace, false, evaluatorOf, previous) : { ...known, replication, durableWrites })
   }
   const byId = new Map<TableId, TableSchema>()
   for (const keyspace of keyspaces.values()) {
@@ -119,7 +126,7 @@ export function resolveSchema(descriptor: SchemaDescriptor, system: readonly Key
   let version: string | undefined
   return {
     keyspaces,
-    // When asked for: it costs several times as much as the rest, and a node that catches up passes most versions unseen.
+    // When asked for: a node that catches up passes most versions unseen.
     get version() {
       return (version ??= schemaVersion(descriptor))
     },
@@ -130,8 +137,17 @@ export function resolveSchema(descriptor: SchemaDescriptor, system: readonly Key
 
 /** UUID text (version 3, as Cassandra's): a digest of the descriptors. */
 export function schemaVersion(descriptor: SchemaDescriptor): string {
-  const digest = md5(canonicalJson(descriptor.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1))))
+  const keyspaces = descriptor.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const digest = md5(keyspaces.map(({ tables, ...rest }) => `${canonicalJson(rest)}${tables.length} ${tables.map(tableDigest).join("")}`).join(""))
   digest[6] = ((digest[6] as number) & 0x0f) | 0x30
   digest[8] = ((digest[8] as number) & 0x3f) | 0x80
   return formatUuid(digest)
+}
+
+const tableDigests = new WeakMap<TableDescriptor, string>()
+
+function tableDigest(table: TableDescriptor): string {
+  let digest = tableDigests.get(table)
+  if (digest === undefined) tableDigests.set(table, (digest = md5Text(canonicalJson(table))))
+  return digest
 }

@@ -14,7 +14,8 @@ export function schemaPatch(before: SchemaDescriptor, after: SchemaDescriptor): 
   const keyspaces = after.keyspaces.map((keyspace): string | KeyspacePatch => {
     const old = before.keyspaces.find(({ name }) => name === keyspace.name)
     if (old === undefined) return keyspace
-    return isSame(old, keyspace) ? keyspace.name : { ...keyspace, tables: tablePatches(old.tables, keyspace.tables) }
+    const patch = { ...keyspace, tables: tablePatches(old.tables, keyspace.tables) }
+    return isSame(patch, { ...old, tables: old.tables.map(({ id }) => id) }) ? keyspace.name : patch
   })
   return { nextTableId: after.nextTableId, keyspaces }
 }
@@ -39,8 +40,9 @@ function patchKeyspace(before: SchemaDescriptor, patch: string | KeyspacePatch):
     assert(old !== undefined, "what is as before was there before")
     return old
   }
+  const byId = new Map(old?.tables.map((table) => [table.id, table]))
   const tables = patch.tables.map((table) => {
-    const found = typeof table === "number" ? old?.tables.find(({ id }) => id === table) : table
+    const found = typeof table === "number" ? byId.get(table) : table
     assert(found !== undefined, "what is as before was there before")
     return found
   })

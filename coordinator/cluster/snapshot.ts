@@ -280,7 +280,7 @@ export function voidsData(before: MetadataState, after: MetadataState): boolean 
 
 /** `system`: the keyspaces that every release brings along. What did not change is taken over from `previous`. */
 export function buildSnapshot(state: MetadataState, system: readonly KeyspaceSchema[], previous: Snapshot | null): Snapshot {
-  const schema = previous !== null && previous.schemaDescriptor === state.schema ? previous.schema : resolveSchema(state.schema, system, evaluatorOf)
+  const schema = previous !== null && previous.schemaDescriptor === state.schema ? previous.schema : resolveSchema(state.schema, system, evaluatorOf, previous?.schema)
   return new StateSnapshot(state, schema, previous instanceof StateSnapshot ? previous : null)
 }
 

@@ -6,7 +6,9 @@ import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 
 export function allViews({ schema }: Snapshot): TableSchema[] {
-  return [...schema.keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).flatMap(({ views }) => views)
+  const all: TableSchema[] = []
+  for (const { tables } of schema.keyspaces.values()) for (const { views } of tables.values()) for (const view of views) all.push(view)
+  return all
 }
 
 export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableSchema | null {

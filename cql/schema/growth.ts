@@ -15,9 +15,15 @@ export function checkGrowth(before: SchemaDescriptor, next: SchemaDescriptor): v
     counted.set(type, parts)
     return sum + parts
   }, 0)
-  const onlyIn = (one: SchemaDescriptor, other: SchemaDescriptor): number => count(one.keyspaces.filter((keyspace) => !other.keyspaces.includes(keyspace)).flatMap(typesOf))
-  const added = onlyIn(next, before) - onlyIn(before, next)
+  const added = count(typesOnlyIn(next, before)) - count(typesOnlyIn(before, next))
   if (added > MAX_NEW_PARTS) throw new InvalidRequestError(`With user types spelled out the statement adds ${added} fields and elements to the schema; at most ${MAX_NEW_PARTS} are allowed`)
+}
+
+/** Of the keyspaces and tables that the other has not as the same objects. */
+function typesOnlyIn(one: SchemaDescriptor, other: SchemaDescriptor): CqlType[] {
+  const shared = new Set(other.keyspaces.flatMap(({ tables }) => tables))
+  const changed = one.keyspaces.filter((keyspace) => !other.keyspaces.includes(keyspace))
+  return changed.flatMap((keyspace) => typesOf({ ...keyspace, tables: keyspace.tables.filter((table) => !shared.has(table)) }))
 }
 
 function typesOf({ types, tables, functions = [], aggregates = [] }: KeyspaceDescriptor): CqlType[] {

@@ -1,6 +1,6 @@
 // Compiles a schema statement: what can be checked without a schema is checked at once, the rest in `transform`, which
 // sees the schema of the moment and may be run again against a newer one.
-import { canonicalJson } from "../../data/canonical-json.ts"
+import { schemaVersion } from "../../data/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { SchemaStatement } from "../language/ast-schema.ts"
@@ -42,7 +42,7 @@ function withoutProperties(statement: SchemaStatement, names: readonly string[])
 
 /** What alters nothing is no event. */
 function withoutNothing(outcome: SchemaOutcome, before: SchemaDescriptor): SchemaOutcome {
-  if (outcome.event?.change !== "UPDATED" || canonicalJson(outcome.next) !== canonicalJson(before)) return outcome
+  if (outcome.event?.change !== "UPDATED" || outcome.next.nextTableId !== before.nextTableId || schemaVersion(outcome.next) !== schemaVersion(before)) return outcome
   return { ...outcome, next: before, event: null }
 }
 

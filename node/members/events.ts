@@ -38,7 +38,7 @@ function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema):
     }
   }
   compare("TYPE", old?.types ?? new Map(), keyspace.types)
-  compare("TABLE", definitions(old), definitions(keyspace))
+  compare("TABLE", definitions(old, keyspace), definitions(keyspace, old))
   events.push(...functionDifferences("FUNCTION", keyspace.name, old?.functions ?? [], keyspace.functions))
   events.push(...functionDifferences("AGGREGATE", keyspace.name, old?.aggregates ?? [], keyspace.aggregates))
   return events
@@ -67,10 +67,10 @@ function definitionText(descriptor: object): string {
   return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0 })
 }
 
-function definitions(keyspace: KeyspaceSchema | undefined): Map<string, object> {
-  const tables = keyspace?.tables ?? new Map<string, never>()
-  const shown = [...tables].filter(([, table]) => !isHiddenView(table))
-  return new Map(shown.map(([name, table]) => [name, table.descriptor]))
+/** Of the tables that clients see, but for those that `other` has as the same objects. */
+function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
+  const shown = [...(keyspace?.tables.values() ?? [])].filter((table) => other?.tables.get(table.name) !== table && !isHiddenView(table))
+  return new Map(shown.map(({ name, descriptor }) => [name, descriptor]))
 }
 
 /** Drivers know nodes by address, and look a new one up in system.peers at once: it is new when it stands there. */
