@@ -5,6 +5,7 @@
 //
 //   a read or write sent before the range had its owners of now    refused: staleEpoch
 //   a read sent before the table was truncated                     refused: staleEpoch
+//   a read for Paxos that has met a TRUNCATE here                  refused: voided
 //   a mutation made before the table was truncated or dropped      refused: voided; what it says of other tables is applied
 //
 // The sender catches up and knows what to do then (writes/write-path.ts).
@@ -29,7 +30,7 @@ import { ResponseWriter, digestResponse } from "./reads/read-response.ts"
 import { ReadTurns } from "./reads/read-turns.ts"
 import type { TracePart } from "./requests/trace.ts"
 import type { WaitingRequest } from "./requests/waiting-requests.ts"
-import { LocalWrites } from "./writes/local-writes.ts"
+import { LocalWrites, isVoid } from "./writes/local-writes.ts"
 import { SOURCES, WRITE_HEAD_SIZE, madeAtOf, viewLevelOf } from "./writes/write-message.ts"
 
 /** Who asked, and what the answer carries. */
@@ -234,7 +235,10 @@ export class Replica {
   }
 
   #answer(asker: Asker, command: ReadCommand, writer: ResponseWriter, flags: number): void {
-    const { router } = this.#deps
+    const { router, voided, metadata } = this.#deps
+    const { id } = command.table
+    // Only now: the rows may have gone while the read waited for the disk.
+    if ((flags & READ_FLAG.serial) !== 0 && (voided.has(id) || isVoid(id, asker.epoch, metadata.current()))) throw VOIDED
     const isDigest = (flags & READ_FLAG.digest) !== 0
     endTrace(asker, "Enqueuing response")
     const out = router.begin(isDigest ? VERB.readDigest : VERB.readData, 0, asker.requestId, asker.patienceMs)

@@ -53,6 +53,8 @@ export interface ReadCommand {
   readonly figures?: number | undefined
   /** For another node's copy: clients' requests go first. */
   readonly isBulk?: true
+  /** For a round of Paxos: a replica that is emptying the table refuses it. */
+  readonly isSerial?: true
 }
 
 export const NO_LIMIT = 0x7fffffff

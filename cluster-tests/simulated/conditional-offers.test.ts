@@ -7,6 +7,7 @@ import { ENVELOPE_SIZE, VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { rowsCommand } from "../../cql/writes/existing-rows.ts"
 import { ByteReader } from "../../data/bytes.ts"
+import { ownReadCommand } from "../../data/read-command.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { CALM, SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
@@ -242,4 +243,48 @@ test.each([[1, false], [3, false], [5, false], [5, true]])("an update that finds
   await cluster.wait(truncating)
   const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
   expect([answer, rows.length]).toEqual([true, 1])
+})
+
+test.each(["round", "offer"])("no update is made of what a replica has read while it empties the table: %s", async (way) => {
+  const cluster = await start()
+  const [slow, emptying, proposer] = [1, 2, 3]
+  // The row is at a quorum, without the proposer.
+  listen((kind, bytes, _from, to) => {
+    if (way === "round" && kind === "offer") return headOf(bytes)
+    return to === proposer && (kind === "write" || kind === "hint") ? null : bytes
+  })
+  await cluster.wait(told(cluster, slow, "INSERT INTO ks.t (k, v) VALUES ('k', 0)"))
+  for (const { node, parts: { voided }, store, process: { clock } } of cluster.running) {
+    const [begin, truncate, read] = [voided.begin.bind(voided), store.truncate.bind(store), store.read.bind(store)]
+    // Two nodes come to it late, and the third takes long over it.
+    const lateMs = node === emptying ? 50 : 800
+    vi.spyOn(voided, "begin").mockImplementation((epoch, tables) => void clock.after(lateMs, () => begin(epoch, tables)))
+    vi.spyOn(store, "truncate").mockImplementation((table) => clock.sleep(lateMs + 1).then(() => truncate(table)).then(() => clock.sleep(900 - lateMs)))
+    // An offer that comes before waits for the disk meanwhile.
+    const readMs = node === slow ? 200 : 100
+    vi.spyOn(store, "read").mockImplementation((command, sink) => {
+      const own = ownReadCommand(command)
+      return node === proposer || own.table.name !== "t" ? read(own, sink) : clock.sleep(readMs).then(() => read(own, sink))
+    })
+  }
+  const truncating = cluster.client(1).query("TRUNCATE ks.t")
+  if (way === "round") await cluster.sleep(100)
+  const answer = await cluster.wait(told(cluster, proposer))
+  await cluster.wait(truncating)
+  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
+  // Before the TRUNCATE, or after it.
+  expect([[false, 0], [true, 1]]).toContainEqual([answer, rows.length])
+})
+
+test("a round whose read is refused for a TRUNCATE is followed by another", async () => {
+  const cluster = await start(5)
+  let isEmptying = false
+  const kinds: string[] = listen((kind, bytes) => {
+    if (kind === "read") isEmptying = !kinds.slice(kinds.indexOf("read")).includes("paxosPrepare")
+    if (kind === "paxosPrepare") isEmptying = false
+    return bytes
+  })
+  for (const { parts: { voided } } of cluster.running.slice(1)) vi.spyOn(voided, "has").mockImplementation(() => isEmptying)
+  expect(await cluster.wait(told(cluster, 1))).toBe(true)
+  expect(kinds).toContain("readFailed")
 })

@@ -24,7 +24,7 @@
 // to oneself and an acceptance by oneself would each wait for the disk. The commit has a later ballot than all that was promised, so
 // that what others were about to propose is refused, as after a whole round. One sync before the answer covers all that was read.
 import {
-  CONSISTENCY, CasWriteUnknownError, type Consistency, ReadTimeoutError, RequestError, UnavailableError, WriteTimeoutError, casTimeout,
+  CONSISTENCY, CasWriteUnknownError, type Consistency, ReadFailureError, ReadTimeoutError, RequestError, UnavailableError, WriteTimeoutError, casTimeout,
 } from "../../cql/errors.ts"
 import type { CasRequest } from "../../cql/plan.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -38,7 +38,7 @@ import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Coordinator } from "../requests/coordinator.ts"
 import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { reportUnexpected } from "../requests/failure.ts"
+import { FAILURE, reportUnexpected } from "../requests/failure.ts"
 import { VERB } from "../requests/messages.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
@@ -319,7 +319,7 @@ export class PaxosProposer {
         case "ready": {
           // The update is worked out from what is read now: of the epoch before the read, and never made anew.
           const { epoch } = this.#view.snapshot()
-          await this.#read(attempt)
+          if (!(await this.#readInRound(attempt))) return { kind: "contended", newest: round.ballot }
           const update = attempt.wish.decide(round.ballot)
           if (this.#hasChanged(attempt, epoch, since)) return { kind: "contended", newest: round.ballot }
           if (!Buffer.isBuffer(update)) return { kind: "outrun", newest: update }
@@ -372,7 +372,18 @@ export class PaxosProposer {
 
   #read({ wish, serial, trace }: Attempt): Maybe<void> {
     const { command, sink } = wish.read()
-    return this.#deps.router.tracing.run(trace, () => completed((completion) => this.#coordinator.read(command, quorumOf(serial), sink, completion)))
+    return this.#deps.router.tracing.run(trace, () => completed((completion) => this.#coordinator.read({ ...command, isSerial: true }, quorumOf(serial), sink, completion)))
+  }
+
+  /** False: replicas are emptying the table, and a later round will know of that. */
+  async #readInRound(attempt: Attempt): Promise<boolean> {
+    try {
+      await this.#read(attempt)
+      return true
+    } catch (error) {
+      if (error instanceof ReadFailureError && error.failures.some(({ code }) => code === FAILURE.incompatibleSchema)) return false
+      throw error
+    }
   }
 
   /** Rejects with a WriteTimeoutError when too few replicas are up: "unavailable" would say that nothing has changed. */

@@ -18,6 +18,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
+import { isVoid } from "../writes/local-writes.ts"
 import { type AcceptorState, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, prepare, propose } from "./acceptor.ts"
 import { type Ballot, ballotText } from "./ballot.ts"
 import { readOfferedRows } from "./offered-rows.ts"
@@ -79,13 +80,15 @@ export class PaxosReplica {
   }
 
   #consider(key: Buffer, offer: Offer, command: ReadCommand, isLate: () => boolean): Promise<ProposeAnswer> {
-    const { store, router: { tracing } } = this.#deps
+    const { store, voided, metadata, router: { tracing } } = this.#deps
     const { trace } = tracing
     const { table } = command
-    const { ballot } = offer.proposal
+    const { ballot, epoch } = offer.proposal
     // The rows after the state: they have every commit that it tells of.
     const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> => andThen(tracing.run(trace, () => readOfferedRows(store, command)), (rows) => {
-      const stepped = consider(state, offer, rows === null ? null : digestResponse(rows, table))
+      // A TRUNCATE may have begun while the offer waited for its turn, or for the disk.
+      const isEmptied = voided.has(table.id) || isVoid(table.id, epoch, metadata.current())
+      const stepped = consider(state, offer, rows === null || isEmptied ? null : digestResponse(rows, table))
       if (stepped.state !== state) {
         trace?.event(`Promising ballot ${ballotText(ballot)}`)
         this.#timestamps.follow(ballot.micros)

@@ -108,7 +108,7 @@ export class Exchanges {
   #send(exchange: ReadExchange, node: NodeId, digest: boolean, patienceMs: number): void {
     const { command } = exchange
     const { router } = this.#deps
-    const flags = (digest ? READ_FLAG.digest : 0) | (command.isBulk === true ? READ_FLAG.bulk : 0)
+    const flags = (digest ? READ_FLAG.digest : 0) | (command.isBulk === true ? READ_FLAG.bulk : 0) | (command.isSerial === true ? READ_FLAG.serial : 0)
     const out = router.begin(VERB.read, flags, exchange.requestId, patienceMs)
     encodeReadCommand(command, this.#requiredEpoch(command), out)
     if (!router.send(node)) this.#settleFailure(exchange, node, FAILURE.timeout)

@@ -15,7 +15,8 @@
 //   [figures]   u8 level; only with slices
 //
 // The message's flag 1 asks for a digest instead of the data; 2 says that the answer is part of a copy of many rows, and is in no hurry
-// (bulk-turns.ts). Releases that do not know it answer at once. Versions: the transport's handshake fixes them. 1: this one.
+// (bulk-turns.ts). Releases that do not know it answer at once. 4 says that it is for a round of Paxos (replica.ts); releases that do not
+// know it answer as to any read. Versions: the transport's handshake fixes them. 1: this one.
 // What is bad about it: the whole command goes to every replica again for each page.
 import { type ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -23,7 +24,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import { type Nearest, SIMILARITIES, WantedVector } from "../../data/vector-similarity.ts"
 
-export const READ_FLAG = { digest: 1, bulk: 2 } as const
+export const READ_FLAG = { digest: 1, bulk: 2, serial: 4 } as const
 
 const MAX_SHORT = 0xffff
 const FLAG = { range: 1, reversed: 2, slices: 4, after: 8, clustering: 16, figures: 32, nearest: 128 } as const
