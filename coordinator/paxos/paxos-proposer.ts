@@ -196,6 +196,11 @@ export class PaxosProposer {
   /** All in one step. Null: it takes rounds, since something is unfinished, or others have a vote by now. REQUIRES: isAlone. */
   #decideAlone(attempt: Attempt): Maybe<Decided | null> {
     const { table, key, trace } = attempt
+    const heldBack = this.#replica.heldBack(table, key)
+    if (heldBack !== null) {
+      if (this.#deps.clock.monotonicMs() >= attempt.untilMs) throw casTimeout(attempt.serial, 0, 1, 0)
+      return within(this.#requests, OWN_DISK_MS, heldBack).then(() => (isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null))
+    }
     return this.#replica.alone(table, key, (state) => {
       if (isUnfinished(state)) return null
       const since = ownedSince(this.#view, attempt)
@@ -215,7 +220,12 @@ export class PaxosProposer {
         // From here on it may be applied, whatever fails.
         attempt.required = 1
         attempt.own.add(decided.proposal, 0)
-        return andThen(this.#commit(table, key, decided.proposal, CONSISTENCY.one, trace), () => decided)
+        const committing = this.#commit(table, key, decided.proposal, CONSISTENCY.one, trace)
+        if (!isPromise(committing)) return decided
+        return committing.then(() => decided, (error: unknown) => {
+          this.#replica.holdBack(table, key)
+          throw error
+        })
       })
     })
   }

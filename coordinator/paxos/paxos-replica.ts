@@ -17,7 +17,7 @@ import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
-import { PartitionQueue } from "../requests/partition-queue.ts"
+import { PartitionQueue, nameOf } from "../requests/partition-queue.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import { type AcceptorState, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, prepare, propose } from "./acceptor.ts"
 import { type Ballot, ballotText } from "./ballot.ts"
@@ -41,6 +41,8 @@ export class PaxosReplica {
   readonly #queue = new PartitionQueue()
   readonly #recent: RecentBallots
   readonly #timestamps: WriteTimestamps
+  /** See `holdBack`. No more than writes wait in the store, and those that have failed meanwhile. */
+  readonly #heldBack = new Map<string, Promise<void>>()
   /** Of the last step that changed something. */
   #written: LogPosition | null = null
 
@@ -107,12 +109,27 @@ export class PaxosReplica {
     return this.#withState(table, key, work)
   }
 
+  /**
+   * The commit of `alone` has failed, but may still wait in the store; and no acceptance tells of it. Every step of the partition is
+   * refused until it has landed, or never will. REQUIRES: it is still that work's turn.
+   */
+  holdBack(table: TableSchema, key: Buffer): void {
+    const name = nameOf(table.id, key)
+    const settled = this.#deps.writesSettled?.()
+    if (settled !== undefined) this.#heldBack.set(name, settled.then(() => void this.#heldBack.delete(name)))
+  }
+
+  /** Resolves when steps of the partition are taken again; null: they are. */
+  heldBack(table: TableSchema, key: Buffer): Promise<void> | null {
+    return this.#heldBack.size === 0 ? null : (this.#heldBack.get(nameOf(table.id, key)) ?? null)
+  }
+
   /** In the partition's turn. No promise is made while all is in memory. */
   #withState<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState, nowSeconds: number) => Maybe<T>, isLate = never): Maybe<T> {
     const { store, clock, metadata, router: { tracing } } = this.#deps
     const { trace } = tracing
     return this.#queue.run(table.id, key, (): Maybe<T> => {
-      if (isLate()) throw new Refusal(FAILURE.timeout)
+      if (isLate() || this.heldBack(table, key) !== null) throw new Refusal(FAILURE.timeout)
       const nowSeconds = Math.floor(clock.nowMicros() / 1_000_000)
       const state = tracing.run(trace, () => loadState(store, this.#paxos(), table, key, nowSeconds, metadata.current().truncationEpoch(table.id)))
       return isPromise(state) ? state.then((loaded) => work(loaded, nowSeconds)) : work(state, nowSeconds)

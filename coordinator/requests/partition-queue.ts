@@ -31,6 +31,6 @@ export class PartitionQueue {
   }
 }
 
-function nameOf(table: number, key: Buffer): string {
+export function nameOf(table: number, key: Buffer): string {
   return `${table} ${key.toString("latin1")}`
 }

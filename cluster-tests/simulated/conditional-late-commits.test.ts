@@ -1,0 +1,76 @@
+// The only replica commits what no acceptor has accepted. A commit that has timed out may still wait in the store for room.
+import { expect, test, vi } from "vitest"
+import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
+import { tokenOf } from "../../data/token.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as flush } from "../../storage/jobs/flush.ts"
+
+const FIRST = "INSERT INTO ks.t (k, a) VALUES ('k', 'first') IF NOT EXISTS"
+const SECOND = "INSERT INTO ks.t (k, b) VALUES ('k', 'second') IF NOT EXISTS"
+
+/** Whether it was applied, or the class of the error. */
+async function told(cluster: SimulatedCluster, node: number, text: string): Promise<boolean | string> {
+  try {
+    return (await cluster.client(node).query(text)).rows[0]?.[0]?.[0] === 1
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error
+    return error.constructor.name
+  }
+}
+
+/** Nothing is flushed until the function returned is called, and writes wait. */
+async function fillMemtables(cluster: SimulatedCluster, node: number): Promise<() => void> {
+  const { jobs } = cluster.node(node).process
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const run = jobs.run.bind(jobs)
+  jobs.run = (kind, spec, signal) => promise.then(() => run(kind, spec, signal))
+  const fill = `UPDATE ks.filler SET v = '${"x".repeat(50_000)}' WHERE k = 'k' AND c = `
+  for (let count = 0; (await cluster.wait(told(cluster, node, fill + count))) === false; count++) expect(count).toBeLessThan(1000)
+  return resolve
+}
+
+async function start(): Promise<{ cluster: SimulatedCluster; owner: number }> {
+  const cluster = await SimulatedCluster.start({
+    seed: 1, nodes: 2, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    storeOptions: { memtableSpaceBytes: 1 << 19, commitlogSync: "batch" }, warned: () => undefined,
+  })
+  for (const text of [
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE TABLE ks.t (k text PRIMARY KEY, a text, b text)",
+    "CREATE TABLE ks.filler (k text, c int, v text, PRIMARY KEY (k, c))",
+  ]) await cluster.wait(cluster.client(1).query(text))
+  const { high, low } = tokenOf(Buffer.from("k"))
+  return { cluster, owner: cluster.node(1).metadata.current().placement("ks", high, low).read[0] as number }
+}
+
+/** When all has landed. */
+async function row(cluster: SimulatedCluster, node: number): Promise<unknown> {
+  await cluster.sleep(1000)
+  const { rows } = await cluster.wait(cluster.client(node).query("SELECT a, b FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
+  return rows[0]?.map((value) => value?.toString())
+}
+
+test.each([[200, false], [4000, "WriteTimeoutError"]])("nothing is decided before a commit that has timed out; there is room %i ms later", async (fullMs, answer) => {
+  const { cluster, owner } = await start()
+  const makeRoom = await fillMemtables(cluster, owner)
+  expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
+  const second = told(cluster, owner, SECOND)
+  await cluster.sleep(fullMs)
+  makeRoom()
+  expect([await cluster.wait(second), await row(cluster, owner)]).toEqual([answer, ["first", undefined]])
+})
+
+test("nor does another node decide anything, though its steps do not wait as the commit does", async () => {
+  const { cluster, owner } = await start()
+  const { store, process: { clock } } = cluster.node(owner)
+  const apply = store.apply.bind(store)
+  // As the write throttle does, which slows the user's table and not system.paxos.
+  vi.spyOn(store, "apply").mockImplementationOnce((mutation, source, derive) => {
+    const copy = Buffer.from(mutation)
+    return clock.sleep(2400).then(() => apply(copy, source, derive))
+  })
+  expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
+  expect([await cluster.wait(told(cluster, 3 - owner, SECOND)), await row(cluster, owner)]).toEqual([false, ["first", undefined]])
+})
