@@ -238,7 +238,7 @@ export class Replica {
     const { router, voided, metadata } = this.#deps
     const { id } = command.table
     // Only now: the rows may have gone while the read waited for the disk.
-    if ((flags & READ_FLAG.serial) !== 0 && (voided.has(id) || isVoid(id, asker.epoch, metadata.current()))) throw VOIDED
+    if ((flags & READ_FLAG.serial) !== 0 && (voided.isEmptied(id) || isVoid(id, asker.epoch, metadata.current()))) throw VOIDED
     const isDigest = (flags & READ_FLAG.digest) !== 0
     endTrace(asker, "Enqueuing response")
     const out = router.begin(isDigest ? VERB.readDigest : VERB.readData, 0, asker.requestId, asker.patienceMs)

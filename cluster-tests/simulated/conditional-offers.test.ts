@@ -9,9 +9,10 @@ import { rowsCommand } from "../../cql/writes/existing-rows.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { ownReadCommand } from "../../data/read-command.ts"
 import { tokenOf } from "../../data/token.ts"
+import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { CALM, SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
 
 const KEY = Buffer.from("k")
 const INSERT = "INSERT INTO ks.t (k, v) VALUES ('k', 1) IF NOT EXISTS"
@@ -20,8 +21,8 @@ afterEach(() => void vi.restoreAllMocks())
 
 const replication = (factor: number): string => `KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
 
-async function start(nodes = 3, factor = nodes): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: { keyspaces: [], nextTableId: 1000 } })
+async function start(nodes = 3, factor = nodes, more: Partial<ClusterOptions> = {}): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: { keyspaces: [], nextTableId: 1000 }, ...more })
   await cluster.wait(cluster.client(1).query(`CREATE ${replication(factor)}`))
   await cluster.wait(cluster.client(1).query("CREATE TABLE ks.t (k text PRIMARY KEY, v int, l list<int>)"))
   return cluster
@@ -236,7 +237,7 @@ test.each([[1, false], [3, false], [5, false], [5, true]])("an update that finds
     vi.spyOn(store, "truncate").mockImplementation((table) => truncate(table).then(() => clock.sleep(300)))
   }
   // As if it had not begun to empty the table: the acceptors must notice.
-  if (isBehind) vi.spyOn(cluster.node(nodes).parts.voided, "has").mockReturnValue(false)
+  if (isBehind) vi.spyOn(cluster.node(nodes).parts.voided, "isEmptied").mockReturnValue(false)
   const truncating = cluster.client(1).query("TRUNCATE ks.t")
   await cluster.sleep(150)
   const answer = await cluster.wait(told(cluster, nodes))
@@ -284,7 +285,23 @@ test("a round whose read is refused for a TRUNCATE is followed by another", asyn
     if (kind === "paxosPrepare") isEmptying = false
     return bytes
   })
-  for (const { parts: { voided } } of cluster.running.slice(1)) vi.spyOn(voided, "has").mockImplementation(() => isEmptying)
+  for (const { parts: { voided } } of cluster.running.slice(1)) vi.spyOn(voided, "isEmptied").mockImplementation(() => isEmptying)
   expect(await cluster.wait(told(cluster, 1))).toBe(true)
   expect(kinds).toContain("readFailed")
+})
+
+test.each([1, 3])("no update is made of a table that a failed TRUNCATE has emptied, until that is tried again: %i replicas", async (nodes) => {
+  const cluster = await start(nodes, nodes, { warned: (_, line) => expect(line).toContain("ENOSPC") })
+  await cluster.wait(told(cluster, 1))
+  await cluster.sleep(100)
+  for (const { store } of cluster.running) {
+    const truncate = store.truncate.bind(store)
+    vi.spyOn(store, "truncate").mockImplementationOnce((table) => truncate(table).then(() => Promise.reject(new DiskError("ENOSPC", "metadata", "write"))))
+  }
+  const truncating = cluster.client(1).query("TRUNCATE ks.t")
+  await cluster.sleep(700)
+  const answer = await cluster.wait(told(cluster, nodes))
+  await cluster.wait(truncating)
+  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
+  expect([answer, rows.length]).toEqual([true, 1])
 })

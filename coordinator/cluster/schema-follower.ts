@@ -30,7 +30,7 @@ export async function truncateFirst(store: LocalStore, voided: VoidedTables, nex
     await persist()
   } catch (error) {
     // Until it is tried again writes go on. They were made before it, and will be void.
-    voided.end()
+    voided.interrupt()
     throw error
   }
 }

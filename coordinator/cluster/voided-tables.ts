@@ -11,16 +11,28 @@ export class VoidedTables {
   /** That will count soon; 0: no table is being emptied. */
   epoch: Epoch = 0
   #tables = NONE
+  #emptied = NONE
 
   begin(epoch: Epoch, tables: readonly TableId[]): void {
     this.epoch = epoch
     this.#tables = new Set(tables)
+    this.#emptied = this.#tables
   }
-  end(): void {
+  /** The disk has refused a step, and all is tried again later. */
+  interrupt(): void {
     this.epoch = 0
     this.#tables = NONE
   }
+  end(): void {
+    this.interrupt()
+    this.#emptied = NONE
+  }
+  /** Writes to it wait. */
   has(table: TableId): boolean {
     return this.#tables.has(table)
+  }
+  /** Rows may be gone that the epoch of now still has, also between two tries: nothing is to be decided by what is read of it. */
+  isEmptied(table: TableId): boolean {
+    return this.#emptied.has(table)
   }
 }

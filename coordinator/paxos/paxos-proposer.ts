@@ -233,7 +233,7 @@ export class PaxosProposer {
   /** What was read at `epoch` is void, or others than those who gave their promises may own the partition by now. */
   #hasChanged(attempt: Attempt, epoch: number, since: number): boolean {
     const { id } = attempt.table
-    return this.#deps.voided.has(id) || isVoid(id, epoch, this.#view.snapshot()) || ownedSince(this.#view, attempt) !== since
+    return this.#deps.voided.isEmptied(id) || isVoid(id, epoch, this.#view.snapshot()) || ownedSince(this.#view, attempt) !== since
   }
 
   /** Rounds until one is decided. */

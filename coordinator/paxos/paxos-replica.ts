@@ -89,7 +89,7 @@ export class PaxosReplica {
     // The rows after the state: they have every commit that it tells of.
     const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> => andThen(tracing.run(trace, () => readOfferedRows(store, command)), (rows) => {
       // A TRUNCATE may have begun while the offer waited for its turn, or for the disk.
-      const isEmptied = voided.has(table.id) || isVoid(table.id, epoch, metadata.current())
+      const isEmptied = voided.isEmptied(table.id) || isVoid(table.id, epoch, metadata.current())
       const stepped = consider(state, offer, rows === null || isEmptied ? null : digestResponse(rows, table))
       if (stepped.state !== state) {
         trace?.event(`Promising ballot ${ballotText(ballot)}`)
@@ -224,7 +224,7 @@ export class PaxosReplica {
     const table = snapshot.schema.tableById(id)
     if (table === null) throw new Refusal(FAILURE.unknownTable)
     // The rows are gone before the TRUNCATE counts: an update that is made of their absence would be told applied, and be void.
-    if (this.#deps.voided.has(id)) throw new Refusal(FAILURE.voided)
+    if (this.#deps.voided.isEmptied(id)) throw new Refusal(FAILURE.voided)
     if (senderEpoch < snapshot.epoch) {
       const token = tokenOf(key)
       const { since } = snapshot.placement(table.keyspace, token.high, token.low)
