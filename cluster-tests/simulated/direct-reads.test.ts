@@ -1,6 +1,6 @@
 // SELECTs by key that go the short way (cql/select/select-direct.ts) against the same ones the long way: traced requests
 // always go that way. Pages go on where the other way stopped.
-import { expect } from "vitest"
+import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { testSchema } from "../../coordinator/testing.ts"
@@ -63,6 +63,23 @@ forSeeds("the short way of a read gives what the long way gives", "cluster-tests
 })
 
 /** Nothing is deleted before the third round: until then most reads can go the short way. */
+test.each([
+  ["made", 3, []],
+  ["altered", 1, ["ALTER KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"]],
+])("the first read at QUORUM that a node coordinates of a keyspace %s elsewhere does not go the short way", async (_, factor, later) => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
+  const run = (node: number, text: string): Promise<ClientResult> => cluster.wait(cluster.client(node).query(text, { consistency: CONSISTENCY.quorum }))
+  await run(1, `CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+  await run(1, "CREATE TABLE app.t (k int PRIMARY KEY)")
+  for (const text of later) await run(1, text)
+  await cluster.simulation.run(() => cluster.running.every(({ parts }) => parts.metadata.current().move === null))
+  // A store's first read of a table is measured, and goes the long way for that.
+  await cluster.wait(cluster.client(1).query("SELECT k FROM app.t WHERE k = 1", { consistency: CONSISTENCY.all }))
+  cluster.partition([3], [1, 2])
+  await run(1, "INSERT INTO app.t (k) VALUES (1)")
+  await expect(run(3, "SELECT k FROM app.t WHERE k = 1")).rejects.toThrow(/timed out|consistency level/)
+})
+
 function randomWrite(below: (bound: number) => number, round: number): string {
   const k = ["a", "b"][below(2)] as string
   const c = below(8)

@@ -1,4 +1,4 @@
-// The current snapshot with what every request asks of it, worked out once per snapshot.
+// The current snapshot with what every request asks of it.
 import type { Consistency } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "./cluster-metadata.ts"
@@ -9,38 +9,32 @@ export class ClusterView {
   readonly self: NodeId
   readonly #metadata: ClusterMetadata
   readonly #liveness: Liveness
-  #snapshot: Snapshot
+  /** The snapshot that `#dataCenter` is of. */
+  #seen: Snapshot | null = null
   #dataCenter = ""
 
   constructor(self: NodeId, metadata: ClusterMetadata, liveness: Liveness) {
     this.self = self
     this.#metadata = metadata
     this.#liveness = liveness
-    this.#snapshot = metadata.current()
-    this.#dataCenter = this.#snapshot.nodes.get(self)?.dataCenter ?? ""
   }
 
   snapshot(): Snapshot {
-    const current = this.#metadata.current()
-    if (current !== this.#snapshot) {
-      this.#snapshot = current
-      this.#dataCenter = current.nodes.get(this.self)?.dataCenter ?? ""
-    }
-    return current
+    return this.#metadata.current()
   }
 
   isAlive(node: NodeId): boolean {
     return node === this.self || this.#liveness.isAlive(node)
   }
   isInOwnDataCenter(node: NodeId): boolean {
-    return node === this.self || this.#snapshot.nodes.get(node)?.dataCenter === this.#dataCenter
+    return node === this.self || this.snapshot().nodes.get(node)?.dataCenter === this.#ownDataCenter()
   }
   dataCenterOf(node: NodeId): string {
-    return this.#snapshot.nodes.get(node)?.dataCenter ?? ""
+    return this.snapshot().nodes.get(node)?.dataCenter ?? ""
   }
   /** "address" of a node, for failures and traces. */
   addressOf(node: NodeId): string {
-    return this.#snapshot.nodes.get(node)?.listenAddress ?? ""
+    return this.snapshot().nodes.get(node)?.listenAddress ?? ""
   }
   /**
    * Null when of every range of the keyspace a quorum of the replicas is among `nodes`: then no quorum read misses what these know.
@@ -62,18 +56,27 @@ export class ClusterView {
 
   /** The options that reads go by. */
   readReplication(keyspace: string): Replication {
-    const replication = this.#snapshot.replication(keyspace)
+    const replication = this.snapshot().replication(keyspace)
     return replication.readers ?? replication
   }
   /** Acknowledgements that a request at this level needs. */
   blockFor(consistency: Consistency, replication: Replication): number {
-    return blockFor(consistency, replication, this.#dataCenter)
+    return blockFor(consistency, replication, this.#ownDataCenter())
   }
   requiredForRead(keyspace: string, consistency: Consistency): number {
     return this.blockFor(consistency, this.readReplication(keyspace))
   }
   /** Where nothing moves; else see writes/moving-ranges.ts. */
   requiredForWrite(keyspace: string, consistency: Consistency): number {
-    return this.blockFor(consistency, this.#snapshot.replication(keyspace))
+    return this.blockFor(consistency, this.snapshot().replication(keyspace))
+  }
+
+  #ownDataCenter(): string {
+    const current = this.snapshot()
+    if (current !== this.#seen) {
+      this.#seen = current
+      this.#dataCenter = this.dataCenterOf(this.self)
+    }
+    return this.#dataCenter
   }
 }
