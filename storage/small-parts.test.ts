@@ -8,7 +8,7 @@ import { BloomFilter } from "./sstable/bloom-filter.ts"
 import { FilterDirectory } from "./sstable/sstable-filter.ts"
 import { FILTER_ENTRY_BYTES } from "./sstable/sstable-format.ts"
 import { DataDirectory } from "./directory/data-directory.ts"
-import { DataDirectoryError } from "./directory/errors.ts"
+import { DataDirectoryError, WriteRefusedError } from "./directory/errors.ts"
 import { Machine, TABLE } from "./testing-machine.ts"
 import { TextSink, simplePut } from "./testing.ts"
 
@@ -102,4 +102,11 @@ test("a cursor from the least token on sees everything", async () => {
   const cursor = store.cursor(TABLE.id, FULL_RANGE, { token: MIN_TOKEN, key: null })
   while (await machine.settle(cursor.next(100, sink)));
   expect(sink.lines.filter((line) => line.includes("=")).length).toBe(20)
+})
+
+test("a write that comes when the store is closed is refused, and is no bug", async () => {
+  const machine = new Machine()
+  const store = await machine.open()
+  await machine.settle(store.close())
+  expect(() => store.apply(simplePut("k", 1, 1, "v"), "replica", null)).toThrow(WriteRefusedError)
 })

@@ -83,6 +83,8 @@ export class Store implements LocalStore {
   }
 
   apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs = 0): Maybe<LogPosition> {
+    // Whoever has read before it writes, a step of Paxos for one, may come back from the disk when the node has stopped.
+    if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
     const bytes = asBuffer(mutation)
     const hasViews = checkMutation(bytes, 0, this.#tables)
     // Durable when everything before it is.
