@@ -17,7 +17,7 @@ import type { SocketClient } from "./socket-client.ts"
  * that cannot follow the schema for a while; one that met a bug logs it.
  */
 const EXPECTED = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
-const NOT_DONE = /^error (unavailable|isBootstrapping|overloaded):/
+const NOT_DONE = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
 const CLOSED: AnswerText = { kind: "error", lines: ["error closed: the connection was lost"], pagingState: null, rows: [], prepared: null }
 
 export interface SessionOptions {
