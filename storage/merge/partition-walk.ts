@@ -15,7 +15,7 @@ export class PartitionWalk {
   readonly #cursors: readonly PartitionCursor[]
   /** Those that have partitions left, newest first. */
   #open: PartitionCursor[] = []
-  /** The first `#count` have the current partition. Setting an array's length gives its memory up: 6 % of a compaction. */
+  /** The first `#count` have the current partition. It never shrinks: an array that is emptied gives its memory up. */
   readonly #current: PartitionCursor[] = []
   #count = 0
 
