@@ -24,6 +24,12 @@ test("a counter update that loses its quorum while the leader syncs is not told 
   expect((await run(text)).failure).toBeNull()
 })
 
+test("a TRUNCATE that is refused for want of a majority of the voters removes nothing, and fails no seed", async () => {
+  const { failure, history } = await run(drawScenario(7148, { workloads: ["truncations"] }), 7148)
+  expect(failure).toBeNull()
+  expect(textTimeLine(history)).toMatch(/TRUNCATE .* => error server: Schema and topology changes need a majority/)
+})
+
 test.each([
   ["SELECT k FROM ks.t => nothing", "but got '<b> => c'"],
   ["SELECT k FROM ks.t => error", "expected error"],

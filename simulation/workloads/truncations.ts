@@ -55,10 +55,9 @@ export class Truncations implements Workload {
   async #truncate(session: Session): Promise<void> {
     const asked = ++this.#now
     const { kind } = await session.ask(`TRUNCATE ks.truncated_${this.#table}`, CONSISTENCY.quorum, UNANSWERED)
-    if (kind !== "done") {
-      this.#isSpoiled = true
-      return
-    }
+    // One that was refused must have removed nothing: law 2 goes on.
+    if (kind === "unknown") this.#isSpoiled = true
+    if (kind !== "done") return
     this.#truncated = { asked, answered: ++this.#now }
     // Whoever looks at once sees it too.
     const { kind: read, rows } = await session.ask(`SELECT id FROM ks.truncated_${this.#table}`)
