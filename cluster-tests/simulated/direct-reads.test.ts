@@ -62,7 +62,6 @@ forSeeds("the short way of a read gives what the long way gives", "cluster-tests
   }
 })
 
-/** Nothing is deleted before the third round: until then most reads can go the short way. */
 test.each([
   ["made", 3, []],
   ["altered", 1, ["ALTER KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"]],
@@ -80,6 +79,7 @@ test.each([
   await expect(run(3, "SELECT k FROM app.t WHERE k = 1")).rejects.toThrow(/timed out|consistency level/)
 })
 
+/** Nothing is deleted before the third round: until then most reads can go the short way. */
 function randomWrite(below: (bound: number) => number, round: number): string {
   const k = ["a", "b"][below(2)] as string
   const c = below(8)

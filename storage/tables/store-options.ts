@@ -34,7 +34,7 @@ export interface StoreOptions {
   readonly concurrentCompactors: number
   /** What all compactions together read in a second; 0: no limit. */
   readonly compactionThroughputBytes: number
-  /** Decompressed blocks of SSTables in memory; their index has an eighth of it on top, their Bloom filters half. */
+  /** Decompressed blocks of SSTables in memory; their index and their Bloom filters each have half as much on top. */
   readonly blockCacheBytes: number
   /** Decoded range tombstones of partitions that have very many, of all tables together. */
   readonly rangeTombstoneCacheBytes: number
@@ -68,7 +68,7 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   diskFailurePolicy: "stop",
   concurrentCompactors: 2,
   compactionThroughputBytes: 64 << 20,
-  // Half a million rows of 200 bytes; with it and a full memtable a node stays well under 700 MB.
+  // Half a million rows of 200 bytes.
   blockCacheBytes: 128 << 20,
   rangeTombstoneCacheBytes: 128 << 20,
   vectorCacheBytes: 256 << 20,
