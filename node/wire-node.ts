@@ -234,6 +234,7 @@ function wireCluster(base: Base, { self, state, unfinished }: Membership, failur
     age: () => diskAge.own,
     aged: (node, age) => diskAge.heard(node, age),
     pulse: () => metadata.pulse,
+    hasWork: () => metadata.current().move !== null || wired().views.pending > 0,
   })
   return { self, router, metadata, voided, waiting, heartbeats, diskAge, absences: new Absences(stateFile(disk, config.dataDirectory, "absences")) }
 }
@@ -333,7 +334,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   if (security.auditCategories.length > 0) executor.audit = ports.audit?.record ?? null
   executor.activity.resize(config.activityLogSize ?? 0)
   if (config.slowQueryMs !== undefined) executor.latencies.slow.thresholdMs = config.slowQueryMs
-  const newest = rateLimited(new NewestSchema(executor, metadata), security.maxRequestsPerSecond, clock)
+  const newest = rateLimited(new NewestSchema(executor, metadata, heartbeats.rest.stir), security.maxRequestsPerSecond, clock)
   const handler = base.ports.faultyHandler?.({
     handler: newest, clock, compile: (text, keyspace) => compileStatement(text, metadata.current().schema, keyspace, functions), prepared: () => executor.preparedStatements(),
     blockFor: (consistency, keyspace) => blockFor(consistency, metadata.current().replication(keyspace), config.dataCenter),

@@ -50,3 +50,14 @@ test("a call that takes long makes those behind it late, and they are told so", 
   await clock.run(() => late.length >= 5)
   expect(late.slice(0, 5)).toEqual([0, 0, 0, 0, 4000])
 })
+
+test("at rest short periods come once a second, and are back at once afterwards", async () => {
+  const clock = new SimulatedClock()
+  const calls: string[] = []
+  for (const periodMs of [200, 3000]) clock.every(periodMs, (lateMs) => calls.push(`${periodMs} at ${clock.monotonicMs()}${lateMs > 0 ? " late" : ""}`))
+  clock.rest(true)
+  await clock.run(3250)
+  clock.rest(false)
+  await clock.run(3700)
+  expect(calls).toEqual(["200 at 200", "200 at 1000", "200 at 2000", "200 at 3000", "3000 at 3000", "200 at 3400", "200 at 3600"])
+})

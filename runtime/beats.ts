@@ -3,7 +3,7 @@
 // Each callback is due at the multiples of its period in the time of day. So those of 200, 1,000 and 5,000 ms wake the process together, and
 // the heartbeats of its peers come while its caches are warm: waking is most of what an idle node costs (docs/performance.md). The time of day
 // is looked at once, so that setting it moves no beat. Beats that were missed are not made up for.
-import type { Clock, Timer } from "./clock.ts"
+import { type Clock, RESTING_BEAT_MS, type Timer } from "./clock.ts"
 
 interface Repetition extends Timer {
   readonly periodMs: number
@@ -18,6 +18,7 @@ export class Beats {
   readonly #repetitions = new Set<Repetition>()
   #timer: Timer | null = null
   #dueMs = Infinity
+  #leastPeriodMs = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -29,6 +30,16 @@ export class Beats {
     this.#repetitions.add(repetition)
     this.#wakeAt(repetition.dueMs)
     return repetition
+  }
+
+  rest(isResting: boolean): void {
+    this.#leastPeriodMs = isResting ? RESTING_BEAT_MS : 0
+    if (isResting) return
+    const nowMs = this.#clock.monotonicMs()
+    for (const repetition of this.#repetitions) {
+      repetition.dueMs = Math.min(repetition.dueMs, this.#beatAfter(nowMs + repetition.periodMs / 2, repetition.periodMs))
+      this.#wakeAt(repetition.dueMs)
+    }
   }
 
   /** False: the timer is none of these, or was cancelled before. */
@@ -50,7 +61,7 @@ export class Beats {
         // Those before it may have taken long.
         const nowMs = Math.max(this.#clock.monotonicMs(), beatMs)
         // Not the very next beat after a late one: whoever counts calls as time would see two in a row.
-        repetition.dueMs = this.#beatAfter(nowMs + periodMs / 2, periodMs)
+        repetition.dueMs = this.#beatAfter(nowMs + periodMs / 2, Math.max(periodMs, this.#leastPeriodMs))
         fn(nowMs - dueMs)
       }
     } finally {

@@ -1,8 +1,9 @@
 /** A timer that has been set; pass it to `cancel`. */
 export type Timer = { readonly brand: "timer" }
 
-/** How often an idle node wakes. */
+/** How often a node wakes by itself; and how often while it rests. */
 export const BEAT_MS = 200
+export const RESTING_BEAT_MS = 1000
 
 /**
  * Time. The only clock in the system.
@@ -21,6 +22,8 @@ export interface Clock {
    * multiples of each other fall together (beats.ts): take a multiple of BEAT_MS.
    */
   every(periodMs: number, fn: (lateMs: number) => void): Timer
+  /** While a process rests, periods of `every` are RESTING_BEAT_MS at least. Afterwards each is due within one and a half of its own. */
+  rest(isResting: boolean): void
   cancel(timer: Timer): void
   /** Calls `fn` once the events at hand have been handled (the end of this event-loop turn): where output is flushed. */
   atTurnEnd(fn: () => void): void

@@ -422,7 +422,7 @@ describe("WebSocket network", () => {
     const fast: Clock = {
       nowMicros: () => clock.nowMicros(), monotonicMs: () => clock.monotonicMs(), cancel: (timer) => clock.cancel(timer),
       atTurnEnd: (fn) => clock.atTurnEnd(fn), sleep: (delayMs) => clock.sleep(delayMs / 100), after: (delayMs, fn) => clock.after(delayMs / 100, fn),
-      every: (periodMs, fn) => clock.every(periodMs / 100, fn),
+      every: (periodMs, fn) => clock.every(periodMs / 100, fn), rest: (isResting) => clock.rest(isResting),
     }
     // A node whose process is stopped: the connection stands, and nothing comes.
     const server = new WebSocketServer({ host: "127.0.0.1", port: 0, autoPong: false })

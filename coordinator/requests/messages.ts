@@ -79,6 +79,7 @@ export class MessageRouter {
   readonly #epoch: () => number
   readonly #reportBug: ReportBug
   readonly #linkListeners: ((peer: NodeId, up: boolean) => void)[] = []
+  #worked: () => void = () => undefined
 
   constructor(network: Network, epoch: () => number, reportBug: ReportBug) {
     this.#network = network
@@ -106,6 +107,11 @@ export class MessageRouter {
 
   onLink(listener: (peer: NodeId, up: boolean) => void): void {
     this.#linkListeners.push(listener)
+  }
+
+  /** The one listener is told of each message that comes, except those of control, before it is handled. */
+  onWork(listener: () => void): void {
+    this.#worked = listener
   }
 
   /**
@@ -165,6 +171,7 @@ export class MessageRouter {
       from, verb: verb as number, flags: bytes[1] as number, requestId: bytes.readUInt32BE(2), epoch: bytes.readUInt32BE(6), patienceMs: bytes.readUInt32BE(10), bytes, at: ENVELOPE_SIZE,
       trace,
     }
+    if (message.verb < VERB.heartbeat) this.#worked()
     try {
       handler(message)
     } catch (error) {

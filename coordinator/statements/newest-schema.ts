@@ -23,15 +23,19 @@ type Held = (handler: RequestHandler, reply: Reply) => void
 export class NewestSchema implements RequestHandler {
   readonly #executor: Executor
   readonly #metadata: ClusterMetadata
+  readonly #heard: () => void
   #isInDoubt = false
 
-  constructor(executor: Executor, metadata: ClusterMetadata) {
+  /** `heard`: told whenever something comes from a client. */
+  constructor(executor: Executor, metadata: ClusterMetadata, heard: () => void) {
+    this.#heard = heard
     this.#executor = executor
     this.#metadata = metadata
   }
 
   /** A process that was paused reads what waits on its sockets before its timers run: only the clock tells that it was away. */
   readBegins(): void {
+    this.#heard()
     this.#isInDoubt = this.#metadata.isInDoubt(this.#executor.readBegins())
   }
   readEnds(): void {

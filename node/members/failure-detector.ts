@@ -21,7 +21,8 @@ export class FailureDetector {
     this.#expectedIntervalMs = expectedIntervalMs
   }
 
-  heartbeat(node: number, nowMs: number): void {
+  /** `mayHaveRested`: the time since the one before says nothing about the node's rhythm. */
+  heartbeat(node: number, nowMs: number, mayHaveRested = false): void {
     const known = this.#arrivals.get(node)
     if (known === undefined) {
       this.#arrivals.set(node, { intervalsMs: [], sumMs: 0, lastMs: nowMs })
@@ -30,7 +31,7 @@ export class FailureDetector {
     const intervalMs = Math.max(0, nowMs - known.lastMs)
     known.lastMs = nowMs
     // A pause longer than the verdict says nothing about the rhythm of a node that runs.
-    if (intervalMs > this.#expectedIntervalMs * 10) return
+    if (mayHaveRested || intervalMs > this.#expectedIntervalMs * 10) return
     known.intervalsMs.push(intervalMs)
     known.sumMs += intervalMs
     if (known.intervalsMs.length > WINDOW) known.sumMs -= known.intervalsMs.shift() as number
@@ -43,6 +44,11 @@ export class FailureDetector {
 
   forget(node: number): void {
     this.#arrivals.delete(node)
+  }
+
+  /** Since its last heartbeat, without this node's pauses; Infinity when it was never heard of. */
+  silenceMs(node: number, nowMs: number): number {
+    return nowMs - (this.#arrivals.get(node)?.lastMs ?? -Infinity)
   }
 
   /** Infinity when the node was never heard of. */

@@ -34,6 +34,7 @@ class Bench {
       age: () => 0,
       aged: () => undefined,
       pulse: () => ({ term: 0, leader: 0, index: 0 }),
+      hasWork: () => false,
     })
     router.start()
     this.#handlers?.link(2, true)

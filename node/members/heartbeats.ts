@@ -1,7 +1,7 @@
 // Who is up: every node sends every other a heartbeat. A peer is up while its link is up and the failure detector has not given it up.
 //
 // The envelope carries the metadata epoch, the payload what Raft wants to be known of a node all the time (raft/raft.ts): so
-// nobody sends messages when nothing happens.
+// nobody sends messages when nothing happens. The flag CALM is for rest.ts; earlier builds never set it.
 //
 //   u32  term
 //   u32  leader    0: none is known
@@ -12,14 +12,18 @@
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
-import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
+import { BEAT_MS, type Clock, RESTING_BEAT_MS, type Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { FailureDetector } from "./failure-detector.ts"
 import type { RaftPulse } from "../raft/raft-messages.ts"
+import { Rest } from "./rest.ts"
 
 export const HEARTBEAT_INTERVAL_MS = BEAT_MS
 const PHI_CONVICT_THRESHOLD = 8
+const CALM = 1
+/** A peer that is silent for longer does more than rest. */
+const OVERDUE_MS = 1.5 * RESTING_BEAT_MS
 
 export interface HeartbeatEvents {
   up(node: number): void
@@ -30,12 +34,15 @@ export interface HeartbeatEvents {
   aged(node: number, age: number): void
   /** What this node's heartbeats say. */
   pulse(): RaftPulse
+  /** Something goes on here that should not wait for the slow beats of a rest. */
+  hasWork(): boolean
 }
 
 export class Heartbeats implements Liveness {
+  readonly rest: Rest
   readonly #router: MessageRouter
   readonly #clock: Clock
-  readonly #peers: () => Iterable<number>
+  readonly #peers: () => readonly number[]
   readonly #events: HeartbeatEvents
   readonly #detector = new FailureDetector(PHI_CONVICT_THRESHOLD, HEARTBEAT_INTERVAL_MS)
   readonly #linked = new Set<number>()
@@ -49,25 +56,32 @@ export class Heartbeats implements Liveness {
   /** An operator wants the others to take this node for down. */
   isSilent = false
   #timer: Timer | null = null
+  #lastPulse: RaftPulse | null = null
 
   /** `peers`: every member but this node, at each moment. */
-  constructor(router: MessageRouter, clock: Clock, peers: () => Iterable<number>, events: HeartbeatEvents) {
+  constructor(router: MessageRouter, clock: Clock, peers: () => readonly number[], events: HeartbeatEvents) {
     this.#router = router
     this.#clock = clock
     this.#peers = peers
     this.#events = events
+    this.rest = new Rest(clock, () => {
+      if (this.isBeating) this.beat()
+    })
+    router.onWork(this.rest.stir)
     router.handle(VERB.heartbeat, (message) => {
-      this.#detector.heartbeat(message.from, clock.monotonicMs())
+      this.#detector.heartbeat(message.from, clock.monotonicMs(), this.rest.isPeerCalm(message.from))
       const payload = new ByteReader(message.bytes, message.at)
       events.heard(message.from, message.epoch, { term: payload.uint32("term"), leader: payload.uint32("leader"), index: payload.uint32("index") })
       if (payload.remaining >= 4) this.#loads.set(message.from, payload.uint32("load"))
       if (payload.remaining >= 4) events.aged(message.from, payload.uint32("age"))
       this.noteDisk(message.from, payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious)
       this.#judge(message.from)
+      this.rest.heard(message.from, (message.flags & CALM) !== 0)
     })
     router.onLink((peer, up) => {
       if (up) this.#linked.add(peer)
       else this.#linked.delete(peer)
+      this.rest.stir()
       if (up) this.beat()
       this.#judge(peer)
     })
@@ -81,13 +95,19 @@ export class Heartbeats implements Liveness {
   #tick(lateMs: number): void {
     // Timers run before sockets are read: a node that slept would otherwise find everybody dead.
     if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.forgive(lateMs)
+    const peers = this.#peers()
+    const nowMs = this.#clock.monotonicMs()
+    const isMissed = (peer: number): boolean => !this.#linked.has(peer) || this.#detector.silenceMs(peer, nowMs) > OVERDUE_MS
+    if (this.#events.hasWork() || peers.some(isMissed)) this.rest.stir()
+    this.rest.tick(peers)
     this.beat()
-    for (const peer of this.#peers()) this.#judge(peer)
+    for (const peer of peers) this.#judge(peer)
   }
 
   stop(): void {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
     this.#timer = null
+    this.rest.stir()
   }
 
   get isBeating(): boolean {
@@ -97,8 +117,10 @@ export class Heartbeats implements Liveness {
   /** A heartbeat to everybody now: also how others learn at once that an epoch has been applied. */
   beat(): void {
     if (this.isSilent) return
-    const { term, leader, index } = this.#events.pulse()
-    const out = this.#router.begin(VERB.heartbeat, 0, 0)
+    const last = this.#lastPulse
+    const { term, leader, index } = (this.#lastPulse = this.#events.pulse())
+    if (leader === 0 || leader !== last?.leader || term !== last.term || index !== last.index) this.rest.stir()
+    const out = this.#router.begin(VERB.heartbeat, this.rest.isCalm ? CALM : 0, 0)
     out.uint32(term)
     out.uint32(leader)
     out.uint32(index)

@@ -60,6 +60,9 @@ export class MovableClock implements Clock {
   every(periodMs: number, fn: (lateMs: number) => void): Timer {
     return this.#beats.every(periodMs, fn)
   }
+  rest(isResting: boolean): void {
+    this.#beats.rest(isResting)
+  }
   cancel(timer: Timer): void {
     if (this.#beats.cancel(timer)) return
     if (!(timer instanceof MovableTimer) || !this.#timers.delete(timer) || timer.real === null) return

@@ -16,7 +16,7 @@ test("what has waited in a link for so long that nobody needs it any more is dro
   const clock = new RealClock()
   let passedMs = 0
   const later: Clock = {
-    nowMicros: () => clock.nowMicros(), monotonicMs: () => clock.monotonicMs() + passedMs, cancel: (timer) => clock.cancel(timer),
+    nowMicros: () => clock.nowMicros(), monotonicMs: () => clock.monotonicMs() + passedMs, cancel: (timer) => clock.cancel(timer), rest: (isResting) => clock.rest(isResting),
     atTurnEnd: (fn) => clock.atTurnEnd(fn), sleep: (delayMs) => clock.sleep(delayMs), after: (delayMs, fn) => clock.after(delayMs, fn), every: (periodMs, fn) => clock.every(periodMs, fn),
   }
   const [receiver, sender] = [networkOf(1, clock), networkOf(2, later)]

@@ -75,6 +75,10 @@ export class RealClock implements Clock {
     return this.#beats.every(periodMs, fn)
   }
 
+  rest(isResting: boolean): void {
+    this.#beats.rest(isResting)
+  }
+
   cancel(timer: Timer): void {
     if (timer instanceof RealTimer) timer.clear()
     else this.#beats.cancel(timer)

@@ -56,6 +56,10 @@ export class SimulatedClock implements Clock, Owner {
     return this.#beats.every(periodMs, fn)
   }
 
+  rest(isResting: boolean): void {
+    this.#beats.rest(isResting)
+  }
+
   cancel(timer: Timer): void {
     if ("event" in timer) (timer as SimulatedTimer).event.fn = null
     else this.#beats.cancel(timer)

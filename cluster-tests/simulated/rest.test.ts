@@ -1,0 +1,63 @@
+// Clusters in which nothing happens for a while (node/members/rest.ts).
+import { expect, test } from "vitest"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+
+const ASKED = "SELECT release_version FROM system.local"
+
+async function resting(seed: number, nodes = 3): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ seed, nodes, inMemory: true })
+  await cluster.wait(cluster.client(1).query(ASKED))
+  await cluster.sleep(6000 + cluster.simulation.random.below(1000))
+  return cluster
+}
+
+/** Of each node's clock within two seconds. */
+async function beats(cluster: SimulatedCluster): Promise<number[]> {
+  const counts = cluster.running.map(() => 0)
+  const clocks = cluster.running.map(({ process }) => process.clock)
+  const timers = clocks.map((clock, index) => clock.every(200, () => counts[index]!++))
+  await cluster.sleep(2000)
+  clocks.forEach((clock, index) => clock.cancel(timers[index]!))
+  return counts
+}
+
+const terms = (cluster: SimulatedCluster): string[] => cluster.running.map(({ metadata: { pulse } }) => `${pulse.term} of ${pulse.leader}`)
+
+test.each([1, 3])("%i nodes rest beside a client that says nothing; a statement to one wakes all, and they rest again", async (nodes) => {
+  const cluster = await resting(nodes, nodes)
+  expect(Math.max(...await beats(cluster))).toBeLessThanOrEqual(3)
+  await cluster.wait(cluster.client(1).query(ASKED))
+  expect(Math.min(...await beats(cluster))).toBeGreaterThanOrEqual(9)
+  await cluster.sleep(3000)
+  expect(Math.max(...await beats(cluster))).toBeLessThanOrEqual(3)
+})
+
+test("nobody rests while a node is down", async () => {
+  const cluster = await resting(4)
+  cluster.kill(3)
+  await cluster.sleep(20_000)
+  expect(Math.min(...await beats(cluster))).toBeGreaterThanOrEqual(9)
+})
+
+test.each([1, 2, 3, 4, 5])("a leader that is cut off after a long rest is replaced and taken for down within four seconds: seed %i", async (seed) => {
+  const cluster = await resting(seed)
+  await cluster.sleep(120_000)
+  cluster.partition([1], [2, 3])
+  const others = [cluster.node(2), cluster.node(3)]
+  await cluster.simulation.run(() => others.some(({ metadata }) => metadata.isLeader) && others.every(({ liveness }) => !liveness.isAlive(1)), { maxMs: 4000 })
+})
+
+test.each([0, 100, 400])("resting and waking change no leader and let no lease end, over links that take %i ms", async (delayMs) => {
+  const cluster = await resting(delayMs)
+  const before = terms(cluster)
+  cluster.simulation.hub.conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
+  const { clock, random } = cluster.simulation
+  for (let round = 0; round < 40; round++) {
+    await cluster.sleep(2000 + random.below(6000))
+    const askedMs = clock.monotonicMs()
+    await cluster.wait(cluster.client(1 + (round % 3)).query(ASKED))
+    // The first questions open connections.
+    if (round >= 3 && delayMs < 400) expect(clock.monotonicMs() - askedMs).toBeLessThan(10)
+  }
+  expect(terms(cluster)).toEqual(before)
+})
