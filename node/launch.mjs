@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The first file that runs, in plain JavaScript, so that an older Node.js gets one clear sentence and not a syntax error.
 import * as module from "node:module"
-import { fileURLToPath, pathToFileURL } from "node:url"
+import { join } from "node:path"
 
 const major = Number(process.versions.node.split(".")[0])
 if (major < 24) {
@@ -10,16 +10,19 @@ if (major < 24) {
 }
 // The compiled form of every module is kept on disk: the second start loads in half the time.
 module.enableCompileCache()
-const { main } = await loadMain()
-await main(process.argv)
-
-/** Commands whose start counts run from a bundle of the modules (docs/decisions/0060-bundle.md). */
-async function loadMain() {
-  const isBundled = ["start", "node", "nodetool"].includes(process.argv[2]) && process.env.BELVEDERE_BUNDLE !== "off"
-  if (!isBundled) return import("./main.ts")
-  const beside = (path) => fileURLToPath(new URL(path, import.meta.url))
-  const built = beside("../bundle/main.mjs")
-  if (process.getBuiltinModule("node:fs").existsSync(built)) return import(pathToFileURL(built).href)
+const bundle = await findBundle()
+if (bundle === null) await (await import("./main.ts")).main(process.argv)
+else {
+  const scripts = new (await import("../runtime/real/run-script.ts")).Scripts()
+  process.once("exit", () => scripts.keep("ended"))
+  await scripts.run(join(bundle, process.argv[2] === "node" ? "whole.cjs" : "main.cjs")).main(process.argv)
+  scripts.keep("started")
+}
+/** Commands whose start counts run from a bundle of the modules (docs/decisions/0060-bundle.md): its directory, or null. */
+async function findBundle() {
+  if (!["start", "node", "nodetool"].includes(process.argv[2]) || process.env.BELVEDERE_BUNDLE === "off") return null
+  const beside = (path) => join(import.meta.dirname, path)
+  if (process.getBuiltinModule("node:fs").existsSync(beside("../bundle/main.cjs"))) return beside("../bundle")
   const { cachedBundle } = await import("./bundle/cached-bundle.ts")
-  return import(pathToFileURL(await cachedBundle(beside("./main.ts"), beside("../node_modules/.cache/belvedere-bundle"))).href)
+  return cachedBundle([beside("main.ts"), beside("node-process.ts")], beside("../node_modules/.cache/belvedere-bundle"))
 }

@@ -1,5 +1,5 @@
 // Whether the sources of a bundle are still what they were.
-import { statSync } from "node:fs"
+const { statSync } = process.getBuiltinModule("node:fs")
 
 export type SourceStamp = readonly [path: string, size: number, changedAtMs: number]
 

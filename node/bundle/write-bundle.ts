@@ -1,36 +1,47 @@
-// Joins the modules of a program into a few files (docs/decisions/0060-bundle.md). Packages stay where they are.
+// Joins the modules of a program into a few scripts, for runtime/real/run-script.ts (docs/decisions/0060-bundle.md).
 //
-//   node write-bundle.ts ENTRY DIRECTORY [--stamps]
+//   node write-bundle.ts ENTRY DIRECTORY [MODULE] [--stamps]
 //
-// writes DIRECTORY/main.mjs, which exports what ENTRY does, and what that loads later. --stamps prints those of the sources as JSON.
-// A process of its own, because the bundler never gives its 280 MB back.
-import { readFileSync } from "node:fs"
-import { dirname, isAbsolute, relative, resolve, sep } from "node:path"
+// writes DIRECTORY/main.cjs, which exports what ENTRY does, and what that loads later. With MODULE, one that ENTRY would load later, there
+// is a whole.cjs too: the same, but MODULE and all it needs are in one script, in which a call is no look-up in another one's exports.
+// --stamps prints those of the sources as JSON. A process of its own, because the bundler never gives its 280 MB back.
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path"
+import { parseArgs } from "node:util"
 import { build } from "rolldown"
 import { type SourceStamp, stampOf } from "./source-stamps.ts"
 
-/** Required, not imported: an import looks at every export, and so loads all that Node.js and these packages would load only when it is used. */
-const REQUIRED = /^(node:(?!module$).*|commander|msgpack-lite)$/
+/** Packages that every start needs, with theirs. All others stay where they are. */
+const INCLUDED = ["commander", "ws", "msgpack-lite", "event-lite", "ieee754", "int64-buffer", "isarray"]
+const ROOT = "\0root"
 
-const [entry, directory] = process.argv.slice(2, 4).map((path) => resolve(path)) as [string, string]
-const stamps: SourceStamp[] = []
+const { values, positionals } = parseArgs({ options: { stamps: { type: "boolean" } }, allowPositionals: true })
+const [entry, directory, module] = positionals.map((path) => resolve(path)) as [string, string, string?]
+const stamps = new Map<string, SourceStamp>()
+const exported = `export * from ${JSON.stringify(entry)}`
+await Promise.all([write("main", exported), module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}`)])
+writeFileSync(join(directory, "LICENSES"), licenses())
+if (values.stamps === true) console.log(JSON.stringify([...stamps.values()]))
 
-await build({
-  input: { main: entry },
-  platform: "node",
-  // The simulator's commands never run from the command line's bundle, and would cut it into more files.
-  external: (name) => !REQUIRED.test(name) && ((!name.startsWith(".") && !isAbsolute(name)) || name.startsWith("../simulation/commands/")),
-  plugins: [{ name: "sources", resolveId: (name) => (REQUIRED.test(name) ? name : null), load }],
-  logLevel: "silent",
-  output: { dir: directory, entryFileNames: "[name].mjs", chunkFileNames: "[name].mjs", comments: false },
-})
-if (process.argv.includes("--stamps")) console.log(JSON.stringify(stamps))
+async function write(name: string, root: string): Promise<void> {
+  await build({
+    input: { [name]: ROOT },
+    platform: "node",
+    // The simulator's commands never run from the command line's bundle, and would cut it into more files.
+    external: (id) => (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) || id.startsWith("../simulation/commands/"),
+    plugins: [{ name: "sources", resolveId: (id) => (id === ROOT ? id : null), load: (id) => (id === ROOT ? root : load(id)) }],
+    logLevel: "silent",
+    output: {
+      dir: directory, format: "cjs", strict: true, dynamicImportInCjs: false, comments: false,
+      entryFileNames: "[name].cjs", chunkFileNames: `${name}-[name].cjs`, codeSplitting: { groups: [{ name: "first", tags: ["$initial"] }] },
+    },
+  })
+}
 
 function load(path: string): string | null {
-  if (REQUIRED.test(path)) return `module.exports = process.getBuiltinModule("node:module").createRequire(import.meta.url)(${JSON.stringify(path)})`
   if (!isAbsolute(path)) return null
-  // Stamped before it is read: a change in between makes the bundle look old, never new.
-  stamps.push(stampOf(path))
+  // Stamped before it is first read: a change in between makes the bundle look old, never new.
+  if (!stamps.has(path)) stamps.set(path, stampOf(path))
   return withOwnPlace(readFileSync(path, "utf8"), relative(directory, path).replaceAll(sep, "/"))
 }
 
@@ -38,4 +49,13 @@ function load(path: string): string | null {
 function withOwnPlace(source: string, path: string): string {
   return source.replaceAll(/\bimport\.meta\.(?:url|dirname)\b/g, (property) =>
     property.endsWith("url") ? `new URL(${JSON.stringify(path)}, ${property}).href` : `${property}.concat(${JSON.stringify(`/${dirname(path)}`)})`)
+}
+
+/** Of the packages whose code is in the scripts. */
+function licenses(): string {
+  const packages = new Set([...stamps.keys()].flatMap((path) => /^.*[\\/]node_modules[\\/][^\\/]+/.exec(path) ?? []))
+  return [...packages].toSorted().map((folder) => {
+    const text = readFileSync(join(folder, existsSync(join(folder, "LICENSE")) ? "LICENSE" : "README.md"), "utf8")
+    return `${basename(folder)}\n\n${text}`
+  }).join("\n\n")
 }

@@ -28,7 +28,6 @@ import { createServer } from "../../runtime/real/http.ts"
 import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
 import { FaultWordsError } from "../faults/fault-words.ts"
-import { takeSnapshot } from "./cluster-copies.ts"
 import { type FaultReport, failureOf, findCopies, watchCluster } from "./cluster-watch.ts"
 import { CONTROL_FILE, type ControlPlace } from "./control-place.ts"
 import type { Journal } from "./journal.ts"
@@ -208,7 +207,8 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
       await cluster.reset()
       return done(parts, `all data are gone, and ${cluster.nodes.length} nodes run`)
     case "POST snapshots/NAME":
-      await takeSnapshot(cluster.nodes, directory, name as string)
+      // Loaded now: it brings all of the metadata with it, which would delay every start.
+      await (await import("./cluster-copies.ts")).takeSnapshot(cluster.nodes, directory, name as string)
       return done(parts, `snapshot ${name} is taken`)
     case "GET logs":
       return { status: 200, body: { lines: await logs.next(Number(url.searchParams.get("after") ?? 0), LOG_WAIT_MS) } }

@@ -8,7 +8,7 @@
 // node wants to be dialled.
 // Two nodes talk when each one's version is at least the other's oldest: see "Releases side by side" in docs/formats.md.
 // A side that refuses closes the connection with code REFUSED and the reason as text.
-import { createRequire } from "node:module"
+import msgpack from "msgpack-lite"
 import type { NodeId } from "../network.ts"
 
 /**
@@ -34,18 +34,8 @@ export interface Handshake {
   readonly port: number
 }
 
-interface Msgpack {
-  encode(value: unknown): Buffer
-  decode(bytes: Buffer): unknown
-}
-let msgpackModule: Msgpack | null = null
-function msgpack(): Msgpack {
-  msgpackModule ??= createRequire(import.meta.url)("msgpack-lite") as Msgpack
-  return msgpackModule
-}
-
 export function encodeHandshake({ clusterName, self, hostId, incarnation, clusterId, address, port }: Handshake, version = TRANSPORT_VERSION, oldest = OLDEST_VERSION): Buffer {
-  return msgpack().encode([MAGIC, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest])
+  return msgpack.encode([MAGIC, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest])
 }
 
 /** The other side's handshake, or a sentence that says why it is refused. */
@@ -53,7 +43,7 @@ export function readHandshake(bytes: Buffer, own: Handshake): Handshake | string
   if (bytes.length > MAX_HANDSHAKE_SIZE) return "this is no handshake"
   let fields: unknown
   try {
-    fields = msgpack().decode(bytes)
+    fields = msgpack.decode(bytes)
   } catch {
     return "this is no handshake"
   }

@@ -1,12 +1,15 @@
 // The thread of an embedded cluster. A message is a method of EmbeddedNodes with its arguments; the answer is its value or error.
 import { enableCompileCache, flushCompileCache } from "node:module"
+import { join } from "node:path"
 import { type MessagePort, parentPort, workerData } from "node:worker_threads"
+import { Scripts } from "../../runtime/real/run-script.ts"
 import type * as Nodes from "./embedded-nodes.ts"
 
 enableCompileCache()
 // Once built, the same modules are in a bundle, which loads faster.
-const source = import.meta.url.endsWith(".ts") ? "./embedded-nodes.ts" : "./bundle/main.mjs"
-const { EmbeddedNodes, freePlaces } = (await import(source)) as typeof Nodes
+const scripts = new Scripts()
+const loaded = import.meta.url.endsWith(".ts") ? await import("./embedded-nodes.ts") : scripts.run(join(import.meta.dirname, "bundle/main.cjs"))
+const { EmbeddedNodes, freePlaces } = loaded as typeof Nodes
 // A thread that is terminated does not write it by itself.
 flushCompileCache()
 const options = workerData as { nodes: number; activity: boolean }
@@ -14,6 +17,7 @@ const nodes = new EmbeddedNodes(await freePlaces(options.nodes), options.activit
 const port = parentPort as MessagePort
 port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "pacer">, ...unknown[]]) => nodes.pacer.inject(() => {
   const answer = Reflect.apply(nodes[method], nodes, values) as Promise<unknown>
+  void answer.then(() => scripts.keep("started"), () => undefined)
   answer.then((value) => port.postMessage({ value }), (error: unknown) => port.postMessage({ error: (error as Error).message }))
 }))
 await nodes.pacer.run()

@@ -1,0 +1,53 @@
+import { execFileSync } from "node:child_process"
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { expect, onTestFinished, test } from "vitest"
+
+const MODULE = new URL("real/run-script.ts", import.meta.url).href
+
+/** Each run is a process: within one, V8 remembers scripts by itself. */
+function program() {
+  const root = mkdtempSync(join(tmpdir(), "belvedere-scripts-"))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const cache = join(root, "cache")
+  mkdirSync(cache)
+  const say = (word: string): void => writeFileSync(join(root, "part.cjs"), `exports.said = () => require("node:path").basename("/${word}")`)
+  say("first")
+  writeFileSync(join(root, "main.cjs"), 'exports.main = () => require("./part.cjs").said()')
+  const run = (moment: string): string => execFileSync(process.execPath, ["--input-type=module", "-e", `
+    const scripts = new (await import(${JSON.stringify(MODULE)})).Scripts(${JSON.stringify(cache)})
+    console.log(scripts.run(${JSON.stringify(join(root, "main.cjs"))}).main())
+    scripts.keep("${moment}")`], { encoding: "utf8" }).trim()
+  const cached = (): string => join(cache, readdirSync(cache).find((name) => name.endsWith("part.cjs")) as string)
+  return { cache, say, run, cached }
+}
+
+test("what is compiled is written once, and again only by a program that has come further", () => {
+  const { run, cached } = program()
+  const files = ["ended", "ended", "started", "started", "ended"].map((moment) => {
+    expect(run(moment)).toBe("first")
+    return statSync(cached(), { bigint: true }).mtimeNs
+  })
+  expect(files.map((file) => files.indexOf(file))).toEqual([0, 0, 2, 2, 2])
+})
+
+test("a source that has changed and kept its length does not run as it was", () => {
+  const { say, run } = program()
+  run("started")
+  say("other")
+  expect(run("started")).toBe("other")
+})
+
+test("a cache that is damaged, cut short or gone changes nothing", () => {
+  const { cache, run, cached } = program()
+  run("started")
+  const file = readFileSync(cached())
+  file.write("wrong", file.indexOf("first") + 1)
+  for (const bytes of [file, file.subarray(0, 3)]) {
+    writeFileSync(cached(), bytes)
+    expect(run("started")).toBe("first")
+  }
+  rmSync(cache, { recursive: true })
+  expect(run("started")).toBe("first")
+})
