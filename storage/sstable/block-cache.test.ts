@@ -6,6 +6,7 @@ class TestBlock implements CachedBlock {
   readonly bytes: Buffer
   readonly start: number
   readonly size: number
+  isUsed = false
   constructor(bytes: Buffer, start: number, size: number) {
     this.bytes = bytes
     this.start = start

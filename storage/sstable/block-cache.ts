@@ -1,8 +1,8 @@
 // Blocks of SSTables in memory, up to a number of bytes. They lie one behind the other in slabs; when the slabs are full
 // the oldest is emptied: of its blocks those that were used since they came (at most half a slab of them) move to the
-// new slab, the others are let go. A file keeps a map of those of its blocks that are here: the others cost no memory.
+// new slab, the others are let go. A file knows which of its blocks are here.
 //
-// Reading a block into the cache allocates nothing but two small objects: the reader asks `reserve` for room, writes the
+// Reading a block into the cache allocates nothing but one small object: the reader asks `reserve` for room, writes the
 // bytes there, and says `put`. With an array buffer for every block the collector had as much to do as the
 // decompressor.
 //
@@ -18,21 +18,44 @@ export interface CachedBlock {
   /** Where the block begins in `bytes`, and its size. */
   readonly start: number
   readonly size: number
-  /** The same block elsewhere. */
+  /** The cache's: asked for since it came to where it is. */
+  isUsed: boolean
+  /** The same block elsewhere, and not used. */
   movedTo(bytes: Buffer, start: number): CachedBlock
 }
 
 /** The cached blocks of one file, by index. */
 export class CachedFile<Block extends CachedBlock = CachedBlock> {
-  readonly entries = new Map<number, Entry<Block>>()
-}
+  readonly #sparse: Map<number, Block> | null
+  readonly #dense: (Block | undefined)[]
 
-interface Entry<Block extends CachedBlock = CachedBlock> {
-  readonly file: CachedFile<Block>
-  readonly index: number
-  /** Null: it has left `file`, and its room in the slab is dead. */
-  block: Block | null
-  isUsed: boolean
+  /**
+   * With a `count` of blocks each has a place in an array, 8 bytes, whether it is here or not: for those that every read asks for,
+   * since a look into a map waits for memory three times. Without, only those that are here cost memory.
+   */
+  constructor(count: number | null = null) {
+    this.#sparse = count === null ? new Map() : null
+    this.#dense = new Array<Block | undefined>(count ?? 0).fill(undefined)
+  }
+
+  get(index: number): Block | undefined {
+    return this.#sparse === null ? this.#dense[index] : this.#sparse.get(index)
+  }
+  set(index: number, block: Block): void {
+    if (this.#sparse === null) this.#dense[index] = block
+    else this.#sparse.set(index, block)
+  }
+  delete(index: number): void {
+    if (this.#sparse === null) this.#dense[index] = undefined
+    else this.#sparse.delete(index)
+  }
+  /** Returns how many it had. */
+  clear(): number {
+    const count = this.#sparse?.size ?? this.#dense.reduce((sum, block) => (block === undefined ? sum : sum + 1), 0)
+    this.#sparse?.clear()
+    this.#dense.fill(undefined)
+    return count
+  }
 }
 
 const SMALLEST_SLAB_BYTES = 16 << 10
@@ -60,10 +83,26 @@ export interface CacheFigures {
 class Slab {
   readonly bytes: Buffer
   filled = 0
-  readonly entries: Entry[] = []
+  /** Of each block that was put here. */
+  readonly files: CachedFile[] = []
+  readonly indexes: number[] = []
 
   constructor(bytes: Buffer) {
     this.bytes = bytes
+  }
+
+  /** REQUIRES: the block lies at `filled`. */
+  add(file: CachedFile, index: number, block: CachedBlock): void {
+    this.filled += block.size
+    this.files.push(file)
+    this.indexes.push(index)
+    file.set(index, block)
+  }
+
+  /** Null: its file is gone, or has the block elsewhere, since two reads that waited for it have both brought it. */
+  block(entry: number): CachedBlock | null {
+    const block = (this.files[entry] as CachedFile).get(this.indexes[entry] as number)
+    return block?.bytes === this.bytes ? block : null
   }
 }
 
@@ -80,6 +119,7 @@ export class BlockCache {
   /** Emptied in this turn. */
   #resting: Buffer[] = []
   readonly #free: Buffer[] = []
+  #entries = 0
   #hits = 0
   #misses = 0
   #slab = new Slab(Buffer.alloc(0))
@@ -96,9 +136,7 @@ export class BlockCache {
     return this.#bytes
   }
   get figures(): CacheFigures {
-    let entries = 0
-    for (const slab of this.#slabs) for (const { block } of slab.entries) if (block !== null) entries++
-    return { capacityBytes: this.#capacityBytes, bytes: this.#bytes, entries, hits: this.#hits, requests: this.#hits + this.#misses }
+    return { capacityBytes: this.#capacityBytes, bytes: this.#bytes, entries: this.#entries, hits: this.#hits, requests: this.#hits + this.#misses }
   }
   /** A cache of its own for the index blocks of the same files: many blocks that are read once must not push them out. */
   get index(): BlockCache {
@@ -130,14 +168,14 @@ export class BlockCache {
   #discarded = Buffer.alloc(0)
 
   get<Block extends CachedBlock>(file: CachedFile<Block>, index: number): Block | null {
-    const entry = file.entries.get(index)
-    if (entry === undefined) {
+    const block = file.get(index)
+    if (block === undefined) {
       this.#misses++
       return null
     }
-    entry.isUsed = true
+    block.isUsed = true
     this.#hits++
-    return entry.block
+    return block
   }
 
   /** Makes room for a block: `reservedBytes` at `reservedAt`. It is kept only when `put` follows before anything else is reserved. */
@@ -153,23 +191,17 @@ export class BlockCache {
 
   /** Keeps a block that lies where `reserve` said. */
   put<Block extends CachedBlock>(file: CachedFile<Block>, index: number, block: Block): void {
-    const slab = this.#slab
-    slab.filled += block.size
-    // Two reads that waited for the same block both bring it.
-    const older = file.entries.get(index)
-    if (older !== undefined) older.block = null
-    const entry = { file, index, block, isUsed: false }
-    slab.entries.push(entry)
-    file.entries.set(index, entry)
+    if (file.get(index) === undefined) this.#entries++
+    this.#slab.add(file, index, block)
   }
 
   /** Lets go of all blocks of a file that is gone. Slabs in which nothing is left are free at once, the room in others when their turn comes. */
   forget<Block extends CachedBlock>(file: CachedFile<Block>): void {
-    if (file.entries.size === 0) return
-    for (const entry of file.entries.values()) entry.block = null
-    file.entries.clear()
+    const count = file.clear()
+    if (count === 0) return
+    this.#entries -= count
     this.#slabs = this.#slabs.filter((slab) => {
-      const isInUse = slab.entries.some(({ block }) => block !== null)
+      const isInUse = slab.files.some((_, entry) => slab.block(entry) !== null)
       if (!isInUse) this.#empty(slab)
       return isInUse
     })
@@ -190,7 +222,7 @@ export class BlockCache {
     this.#bytes += bytes
     this.#slab = next
     const room = Math.min(this.#slabBytes >>> 1, bytes - size)
-    for (const slab of emptied) moveUsed(slab, next, room)
+    for (const slab of emptied) this.#entries -= moveUsed(slab, next, room)
   }
 
   #empty(slab: Slab): void {
@@ -206,19 +238,21 @@ export class BlockCache {
   }
 }
 
-/** Copies blocks that were used to the new slab, until `room` of it is taken; the others are gone. */
-function moveUsed(from: Slab, to: Slab, room: number): void {
-  for (const entry of from.entries) {
-    const { block } = entry
+/** Copies blocks that were used to the new slab, until `room` of it is taken; the others are gone: returns how many. */
+function moveUsed(from: Slab, to: Slab, room: number): number {
+  let gone = 0
+  for (let entry = 0; entry < from.files.length; entry++) {
+    const block = from.block(entry)
     if (block === null) continue
-    if (!entry.isUsed || to.filled + block.size > room) {
-      entry.file.entries.delete(entry.index)
+    const file = from.files[entry] as CachedFile
+    const index = from.indexes[entry] as number
+    if (!block.isUsed || to.filled + block.size > room) {
+      file.delete(index)
+      gone++
       continue
     }
     block.bytes.copy(to.bytes, to.filled, block.start, block.start + block.size)
-    entry.block = block.movedTo(to.bytes, to.filled)
-    entry.isUsed = false
-    to.entries.push(entry)
-    to.filled += block.size
+    to.add(file, index, block.movedTo(to.bytes, to.filled))
   }
+  return gone
 }

@@ -52,12 +52,22 @@ export class BloomFilter {
   mayContain(tokenHigh: number, tokenLow: number): boolean {
     let hash = tokenLow >>> 0
     const step = stepOf(tokenHigh, tokenLow)
-    for (let left = this.#hashes; left > 0; left--) {
-      const bit = this.#bitOf(hash)
-      if (((this.#bytes[this.#at + (bit >>> 3)] as number) & (1 << (bit & 7))) === 0) return false
+    let left = this.#hashes
+    // Three bits for one branch: the processor waits for them together, and foresees the answer seven times in eight, not every other time.
+    for (; left >= 3; left -= 3) {
+      if ((this.#bit(hash) & this.#bit(hash + step) & this.#bit(hash + step + step)) === 0) return false
+      hash = (hash + step + step + step) >>> 0
+    }
+    for (; left > 0; left--) {
+      if (this.#bit(hash) === 0) return false
       hash = (hash + step) >>> 0
     }
     return true
+  }
+
+  #bit(hash: number): number {
+    const bit = this.#bitOf(hash)
+    return ((this.#bytes[this.#at + (bit >>> 3)] as number) >>> (bit & 7)) & 1
   }
 
   /** Unless all three are plainly unsigned, V8 takes the remainder of doubles: `add` took 98 ns, and takes 30. */

@@ -62,6 +62,7 @@ export class SSTableBlock implements CachedBlock {
   readonly bytes: Buffer
   readonly start: number
   readonly size: number
+  isUsed = false
   readonly entryCount: number
   readonly partitionCount: number
   readonly #offsets: number

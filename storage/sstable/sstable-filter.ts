@@ -11,6 +11,7 @@ export class FilterBlock extends BloomFilter implements CachedBlock {
   readonly bytes: Buffer
   readonly start: number
   readonly size: number
+  isUsed = false
 
   constructor(bytes: Buffer, start: number, size: number) {
     super(bytes, start, size)

@@ -14,6 +14,7 @@ export class IndexBlock implements CachedBlock {
   readonly bytes: Buffer
   readonly start: number
   readonly size: number
+  isUsed = false
   readonly count: number
   readonly #offsets: number
 

@@ -50,8 +50,8 @@ export class SSTable {
   readonly #file: ReadFile
   readonly #cache: BlockCache
   readonly #blocks = new CachedFile<SSTableBlock>()
-  readonly #indexBlocks = new CachedFile<IndexBlock>()
-  readonly #filterBlocks = new CachedFile<FilterBlock>()
+  readonly #indexBlocks: CachedFile<IndexBlock>
+  readonly #filterBlocks: CachedFile<FilterBlock>
   readonly #dictionary: Buffer
   readonly #pace: ReadPace | null
   /** Reads in flight; a retired file is closed when there are none. */
@@ -68,6 +68,8 @@ export class SSTable {
     this.#cache = cache
     this.#dictionary = parts.dictionary
     this.#pace = pace
+    this.#indexBlocks = new CachedFile(parts.summary.entries.count)
+    this.#filterBlocks = new CachedFile(parts.filterDirectory.count)
     this.index = new SSTableIndex(parts.summary, (index) => this.#indexBlock(index))
     this.filter = new SSTableFilter(parts.filterDirectory, parts.lastFilter, (index) => this.#filterBlock(index))
     this.statistics = parts.statistics

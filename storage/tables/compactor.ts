@@ -1,8 +1,9 @@
 // Runs compactions: asks a table's strategy what to merge, has a job do it, and puts the result in the place of its inputs.
 //
 // 1. A table is looked at when it has a new SSTable, when a compaction of it has ended, and once a minute, since time alone
-//    makes things droppable. At most `concurrentCompactors` compactions run at once, of whatever tables. When writers are slowed
-//    (write-throttle.ts) and all of these are far larger than what their table needs, one more does: they may take hours.
+//    makes things droppable. At most `concurrentCompactors` compactions run at once, of whatever tables. When all of these are far
+//    larger than what a table needs, one more does: they may take hours. The small ones have most of the throughput, which keeps the number of
+//    SSTables lowest (Luo and Carey, "On Performance Stability in LSM-based Storage Systems", 2019: the greedy scheduler).
 // 2. What may be purged is settled at the start (purge-fence.ts) and looked at again before the result counts:
 //    - A write older than what was purged has come meanwhile: it would come out of the purged tombstone's shadow.
 //    - A view is owed something about a purged row (F2 of docs/views.md). That is waited for, for a while.
@@ -34,15 +35,17 @@ import { isOwed, purgeTimes, takeFence } from "./purge-fence.ts"
 import type { PurgeResult } from "../compaction/purger.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
 import { TokenSet } from "../compaction/token-set.ts"
-import { SLOW_FROM, type WriteThrottle } from "./write-throttle.ts"
+import type { WriteThrottle } from "./write-throttle.ts"
 
 import type { CompactResult } from "../jobs/compact.ts"
 
 const LOOK_EVERY_MS = 60_000
 /** Of the look at all tables: some milliseconds. */
 const TABLES_PER_TURN = 200
-/** A compaction does not wait for those that are so many times as large, while writers wait for it. */
-const FAR_LARGER = 4
+/** A compaction does not wait for those that are so many times as large: as those of the next tier are. */
+const FAR_LARGER = 3
+/** In the shares of the throughput, where others have 1. */
+const FAR_LARGER_WEIGHT = 1 / 8
 /** How often, and how many times, obligations that stand in the way are waited for. */
 const OWED_WAIT_MS = 100
 const OWED_WAITS = 50
@@ -139,7 +142,7 @@ export class Compactor {
     // While an operator has the table nothing else is compacted in it, so slower writers would not help it to catch up.
     const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
     this.#throttle.set(table, counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes))
-    if (table.sstablesBehind >= SLOW_FROM) this.#overtake(table)
+    if (table.sstablesBehind > 0) this.#overtake(table)
   }
 
   /** See 1. at the top. */
@@ -288,8 +291,11 @@ export class Compactor {
   }
 
   #shareThroughput(): void {
-    const bytesPerSecond = this.#throttle.compactionThroughputBytes / this.#running.size
-    for (const { control } of this.#running) control.bytesPerSecond = bytesPerSecond
+    const tasks = [...this.#running]
+    const smallest = Math.min(...tasks.map(({ bytes }) => bytes))
+    const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
+    const unit = this.#throttle.compactionThroughputBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
+    for (const task of tasks) task.control.bytesPerSecond = unit * weightOf(task)
   }
 
   #run(task: Task): Promise<void> {

@@ -55,18 +55,20 @@ test("whoever would wait too long is refused and has changed nothing; other tabl
   expect(store.stats(1000).sstablesBehind).toBe(0)
 })
 
-test("slowed writers do not wait for a far larger compaction that has the only compactor", async () => {
+test("a small compaction does not wait for a far larger one that has the only compactor, and has most of the throughput", async () => {
   const large = tableWith({ compression: { enabled: "false" } }, { id: OTHER })
   const options = { compactionThroughputBytes: 20_000, concurrentCompactors: 1, commitlogSegmentBytes: 1 << 20 }
   const rig = await new StoreRig([tableOf("SizeTiered"), large], { options }).open()
-  for (let number = 0; number < 5000; number++) rig.write(row(number, OTHER))
+  for (let number = 0; number < 15_000; number++) rig.write(row(number, OTHER))
   await rig.flush()
   const major = rig.store.compact(OTHER)
-  for (let flushes = 0; flushes < SLOW_FROM + 3; flushes++) {
-    rig.write(row(0))
+  for (let flushes = 0; flushes < 4; flushes++) {
+    for (let number = 0; number < 1000; number++) rig.write(row(number))
     await rig.flush()
   }
-  await rig.pass(1)
+  const small = rig.store.compactions().find(({ table }) => table === 1000)
+  // Half of the throughput would not do.
+  await rig.pass((1.5 * small!.totalBytes) / options.compactionThroughputBytes)
   expect(rig.store.compactions().map(({ table }) => table)).toEqual([OTHER])
   expect(rig.store.stats(1000).sstables).toBe(1)
   await rig.settle(major)
