@@ -7,7 +7,8 @@
 // - the clock is read once per read event.
 //
 // Closed loop: every connection keeps `outstanding` requests in flight. With a rate: open loop, requests are sent when
-// they are due, and a latency counts from then, so that a server that stalls is charged for all that had to wait.
+// they are due, and a latency counts from then, so that a server that stalls is charged for all that had to wait. Timers are no finer
+// than TICK_MS, so what falls due while the generator means to sleep counts from the end of that; what it oversleeps is charged.
 import { type Socket, type TcpNetConnectOpts, createConnection } from "node:net"
 import { type ConnectionOptions, connect as connectTls } from "node:tls"
 import { CqlConnection, HEADER_BYTES, OPCODE, authResponseFrame, errorText, startupFrame } from "./cql-connection.ts"
@@ -18,6 +19,7 @@ import { RequestTemplate } from "./request-template.ts"
 
 const READ_BYTES = 256 * 1024
 const ERRORS_TOLD = 3
+const TICK_MS = 1
 
 const load = JSON.parse(process.argv[2]!) as Load
 const addresses = [load.address, ...(load.others ?? []).map(({ address }) => address)]
@@ -41,6 +43,8 @@ let answered = 0
 let errors = 0
 let nowMs = performance.now()
 let timestampMicros = Date.now() * 1000
+/** Open loop: sends what has found no free stream so far. */
+let sendOverdue: (() => void) | null = null
 
 class FastConnection {
   readonly #socket: Socket
@@ -66,6 +70,7 @@ class FastConnection {
           nowMs = performance.now()
           this.#skim(Buffer.from(bytes.buffer, bytes.byteOffset, length), onReady)
           this.#flush()
+          sendOverdue?.()
           return true
         },
       },
@@ -168,14 +173,13 @@ function fail(error: Error): void {
   process.exit(1)
 }
 
-/** Open loop: what is due since the last look, round robin over connections with a free stream. */
+/** Open loop: what is due, round robin over connections with a free stream. */
 function startRate(connections: readonly FastConnection[], rate: number): void {
   let dueMs = performance.now()
+  let sleptFromMs = dueMs
   let next = 0
-  const tick = (): void => {
-    nowMs = performance.now()
-    const touched = new Set<FastConnection>()
-    while (dueMs <= nowMs) {
+  const send = (untilMs: number): void => {
+    while (dueMs <= untilMs) {
       let connection: FastConnection | null = null
       for (let tries = 0; tries < connections.length && connection === null; tries++) {
         const candidate = connections[next++ % connections.length]!
@@ -183,13 +187,18 @@ function startRate(connections: readonly FastConnection[], rate: number): void {
       }
       // All are full: what is due stays due, and its latency runs.
       if (connection === null) break
-      connection.issue(dueMs)
-      touched.add(connection)
+      connection.issue(dueMs > sleptFromMs ? Math.max(dueMs, Math.min(sleptFromMs + TICK_MS, nowMs)) : dueMs)
       dueMs += 1000 / rate
     }
-    for (const connection of touched) connection.flush()
-    setTimeout(tick, 1)
+    for (const connection of connections) connection.flush()
   }
+  const tick = (): void => {
+    nowMs = performance.now()
+    send(nowMs)
+    sleptFromMs = nowMs
+    setTimeout(tick, TICK_MS)
+  }
+  sendOverdue = () => send(sleptFromMs)
   tick()
 }
 
