@@ -10,6 +10,7 @@ import { TlsFiles } from "../runtime/real/tls-files.ts"
 import { WsNetwork } from "../runtime/real/ws-network.ts"
 import { createUsearchGraph } from "../runtime/real/usearch-graph.ts"
 import { openStore } from "../storage/open-store.ts"
+import { backgroundThreads } from "../storage/tables/store-options.ts"
 import { startAdminHttp } from "./admin/admin-http.ts"
 import { SupersededError } from "./members/self-replacement.ts"
 import { AuditLog } from "./security/audit-log.ts"
@@ -96,8 +97,7 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
         flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify"), digest: moduleUrl("../storage/read/digest-job.ts", import.meta.url),
       },
       workerCount: 1,
-      // One more for a small compaction that writers wait for (storage/tables/compactor.ts), and one for repairs.
-      background: { kinds: ["compact", "verify", "digest"], workerCount: config.storage.concurrentCompactors + 2 },
+      background: { kinds: ["compact", "verify", "digest"], workerCount: backgroundThreads(config.storage) },
     }),
     audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
     passwordJobs: new RealJobs({ modules: { password: moduleUrl("./security/password-job.ts", import.meta.url) }, workerCount: 1 }),

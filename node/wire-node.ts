@@ -234,7 +234,7 @@ function wireCluster(base: Base, { self, state, unfinished }: Membership, failur
     age: () => diskAge.own,
     aged: (node, age) => diskAge.heard(node, age),
     pulse: () => metadata.pulse,
-    hasWork: () => metadata.current().move !== null || wired().views.pending > 0,
+    hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
   })
   return { self, router, metadata, voided, waiting, heartbeats, diskAge, absences: new Absences(stateFile(disk, config.dataDirectory, "absences")) }
 }

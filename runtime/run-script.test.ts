@@ -50,4 +50,6 @@ test("a cache that is damaged, cut short or gone changes nothing", () => {
   }
   rmSync(cache, { recursive: true })
   expect(run("started")).toBe("first")
+  writeFileSync(cache, "no directory")
+  expect(run("started")).toBe("first")
 })

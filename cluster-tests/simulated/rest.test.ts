@@ -47,17 +47,18 @@ test.each([1, 2, 3, 4, 5])("a leader that is cut off after a long rest is replac
   await cluster.simulation.run(() => others.some(({ metadata }) => metadata.isLeader) && others.every(({ liveness }) => !liveness.isAlive(1)), { maxMs: 4000 })
 })
 
-test.each([0, 100, 400])("resting and waking change no leader and let no lease end, over links that take %i ms", async (delayMs) => {
+test.each([0, 100, 400, 600])("resting and waking change no leader and let no lease end, over links that take %i ms", async (delayMs) => {
   const cluster = await resting(delayMs)
   const before = terms(cluster)
   cluster.simulation.hub.conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
   const { clock, random } = cluster.simulation
+  let doubts = 0
   for (let round = 0; round < 40; round++) {
     await cluster.sleep(2000 + random.below(6000))
-    const askedMs = clock.monotonicMs()
     await cluster.wait(cluster.client(1 + (round % 3)).query(ASKED))
-    // The first questions open connections.
-    if (round >= 3 && delayMs < 400) expect(clock.monotonicMs() - askedMs).toBeLessThan(10)
+    // The lag has come all at once.
+    if (round === 1) clock.every(20, () => (doubts += cluster.running.filter(({ metadata }) => metadata.isInDoubt(clock.monotonicMs())).length))
   }
+  expect(doubts).toBe(0)
   expect(terms(cluster)).toEqual(before)
 })

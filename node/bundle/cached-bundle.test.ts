@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process"
-import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs"
+import { mkdtempSync, readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
@@ -42,4 +42,10 @@ test("the sources run where there can be no bundle", async () => {
   await cachedBundle([entry], cache)
   writeFileSync(part, "export const =")
   expect(await cachedBundle([entry], cache)).toBeNull()
+})
+
+test("the packages in a bundle load without a warning, wherever it lies, and their licences are beside it", async () => {
+  const bundle = (await cachedBundle([join(import.meta.dirname, "../metadata/control-message.ts")], program().cache)) as string
+  execFileSync(process.execPath, ["--throw-deprecation", join(bundle, "main.cjs")], { stdio: "pipe" })
+  expect(readFileSync(join(bundle, "LICENSES"), "utf8")).toMatch(/^msgpack-lite\n\n.*MIT/m)
 })

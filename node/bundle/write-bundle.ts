@@ -42,7 +42,9 @@ function load(path: string): string | null {
   if (!isAbsolute(path)) return null
   // Stamped before it is first read: a change in between makes the bundle look old, never new.
   if (!stamps.has(path)) stamps.set(path, stampOf(path))
-  return withOwnPlace(readFileSync(path, "utf8"), relative(directory, path).replaceAll(sep, "/"))
+  // msgpack-lite calls it when it is loaded, and Node.js keeps quiet about that only below node_modules.
+  const source = readFileSync(path, "utf8").replace("new Buffer(size)", "Buffer.alloc(size)")
+  return withOwnPlace(source, relative(directory, path).replaceAll(sep, "/"))
 }
 
 /** Modules find workers and files beside themselves, so `import.meta` goes on saying where they were: at `path` from the bundle. */

@@ -27,6 +27,7 @@ const PATIENCE_MS = 4000
 /** Three heartbeats of each peer, and then some: who hears none of them while it runs is cut off. */
 const SILENCE_MS = 700
 const RETRY_MS = 100
+const OVERDUE_MS = 500
 
 export interface MetadataLeaseDeps {
   readonly clock: Clock
@@ -56,6 +57,8 @@ export class MetadataLease {
   #isLeaderless = false
   #question = 0
   #lastAskedMs = -Infinity
+  /** When the first question behind the last answered one was asked. */
+  #waitsSinceMs = Infinity
   /** When each question was asked, of those that may still be answered. */
   readonly #askedMs = new Map<number, number>()
   /** The answer to a question from `#from` on. */
@@ -90,6 +93,11 @@ export class MetadataLease {
     return nowMs > this.#endMs && !this.#isLeaderless && !this.#deps.isOnly()
   }
 
+  /** Links are slow or lose messages: the lease needs all the questions that heartbeats can bring. */
+  get isAnswerOverdue(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#waitsSinceMs > OVERDUE_MS
+  }
+
   /** A peer's heartbeat. Called before the peer counts as up. */
   heard(epoch: Epoch): void {
     this.#heardMs = this.#deps.clock.monotonicMs()
@@ -100,6 +108,7 @@ export class MetadataLease {
   answered(question: number, epoch: Epoch): void {
     const askedMs = this.#askedMs.get(question)
     if (askedMs === undefined) return
+    this.#waitsSinceMs = this.#askedMs.get(question + 1) ?? Infinity
     // Under a lease others wait for this node to have it. Without one they may have gone on.
     if (this.#deps.clock.monotonicMs() <= this.#endMs || this.#deps.epoch() >= epoch) this.#extend(askedMs)
     if (question < this.#from) return
@@ -175,6 +184,7 @@ export class MetadataLease {
     const nowMs = this.#deps.clock.monotonicMs()
     const question = ++this.#question
     this.#lastAskedMs = nowMs
+    this.#waitsSinceMs = Math.min(this.#waitsSinceMs, nowMs)
     this.#askedMs.set(question, nowMs)
     for (const [old, askedMs] of this.#askedMs) {
       if (nowMs - askedMs <= PATIENCE_MS) break

@@ -173,6 +173,11 @@ export class MetadataService implements ClusterMetadata {
     return this.#replica.raft.pulse
   }
 
+  /** Data is moved, or this node's lease is not renewed as quickly as it should be. */
+  get isUnsettled(): boolean {
+    return this.#snapshot.move !== null || this.#lease.isAnswerOverdue
+  }
+
   /** What the heartbeats say of a peer. */
   heartbeat(node: number, epoch: Epoch, pulse: RaftPulse): void {
     this.#heardAtMs.set(node, this.#options.clock.monotonicMs())

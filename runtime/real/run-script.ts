@@ -16,6 +16,7 @@ const { basename, dirname, join } = process.getBuiltinModule("node:path")
 const vm = process.getBuiltinModule("node:vm")
 const { crc32 } = process.getBuiltinModule("node:zlib")
 
+const STARTED_AT = 8
 const HEADER_BYTES = 9
 
 interface Loaded {
@@ -45,7 +46,7 @@ export class Scripts {
     const text = `(function (exports, require, module, __filename, __dirname) {${source.toString()}\n})`
     const script = new vm.Script(text, { filename: path, ...(file === null ? {} : { cachedData: file.subarray(HEADER_BYTES) }) })
     const module = { exports: {} }
-    const cached = file === null || script.cachedDataRejected === true ? "nothing" : file[8] === 1 ? "started" : "ended"
+    const cached = file === null || script.cachedDataRejected === true ? "nothing" : file[STARTED_AT] === 1 ? "started" : "ended"
     this.#loaded.set(path, { module, script, sourceCrc, cached })
     const fromOutside = createRequire(path)
     const require = (name: string): unknown => (name.startsWith("./") ? this.run(join(dirname(path), name)) : fromOutside(name))
@@ -63,17 +64,10 @@ export class Scripts {
     for (const [path, loaded] of this.#loaded) {
       if (this.#cache === undefined || loaded.cached === "started" || loaded.cached === moment) continue
       loaded.cached = moment
-      const file = Buffer.concat([Buffer.alloc(HEADER_BYTES), loaded.script.createCachedData()])
-      file.writeUInt32BE(loaded.sourceCrc, 4)
-      file[8] = moment === "started" ? 1 : 0
-      file.writeUInt32BE(crc32(file.subarray(4)), 0)
-      const place = placeOf(this.#cache, path)
       try {
-        // Several processes may do so at once. What threads of one tear, the checksum finds.
-        writeFileSync(`${place}.${process.pid}`, file, { mode: 0o600 })
-        renameSync(`${place}.${process.pid}`, place)
+        write(placeOf(this.#cache, path), loaded)
       } catch {
-        rmSync(`${place}.${process.pid}`, { force: true })
+        return
       }
     }
   }
@@ -87,6 +81,21 @@ export class Scripts {
       // Not there, or cut short.
       return null
     }
+  }
+}
+
+function write(place: string, { script, sourceCrc, cached }: Loaded): void {
+  const file = Buffer.concat([Buffer.alloc(HEADER_BYTES), script.createCachedData()])
+  file.writeUInt32BE(sourceCrc, 4)
+  file[STARTED_AT] = cached === "started" ? 1 : 0
+  file.writeUInt32BE(crc32(file.subarray(4)), 0)
+  // Several processes may do so at once. What threads of one tear, the checksum finds.
+  const own = `${place}.${process.pid}`
+  try {
+    writeFileSync(own, file, { mode: 0o600 })
+    renameSync(own, place)
+  } finally {
+    rmSync(own, { force: true })
   }
 }
 

@@ -22,6 +22,7 @@ import { sstablePath } from "../directory/data-directory.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTableFiles } from "./sstable-files.ts"
 import type { SSTable } from "../sstable/sstable.ts"
+import { backgroundThreads } from "./store-options.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
@@ -148,7 +149,8 @@ export class Compactor {
   /** See 1. at the top. */
   #overtake(table: TableStore): void {
     if (this.#background.isClosed || this.#running.size !== this.#state.options.concurrentCompactors) return
-    const choice = this.#choose(table)
+    // This choice may come to nothing: it must not use up the look for expired SSTables.
+    const choice = this.#choose(table, false)
     if (choice === null) return
     const bytes = table.sstables.reduce((sum, sstable) => sum + (choice.inputs.includes(sstable.number) ? sstable.bytes : 0), 0)
     if ([...this.#running].every((task) => task.bytes > FAR_LARGER * bytes)) this.#inBackground(this.#begin(table, choice))
@@ -228,13 +230,13 @@ export class Compactor {
     }
   }
 
-  #choose(table: TableStore): Choice | null {
+  #choose(table: TableStore, mayCheckExpired = true): Choice | null {
     const options = optionsOf(table)
     if (!options.enabled || table.sstables.length === 0) return null
     const { clock } = this.#state
     const nowMs = clock.monotonicMs()
     const everyMs = 1000 * (options.strategy === "TimeWindowCompactionStrategy" ? options.windows.expiredCheckSeconds : options.strategy === "UnifiedCompactionStrategy" ? options.unified.expiredCheckSeconds : 600)
-    const checkExpired = nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
+    const checkExpired = mayCheckExpired && nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
     if (checkExpired) this.#checkedExpiredMs.set(table, nowMs)
     return chooseCompaction(this.#tablesOf(table), options, {
       ...purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), this.#state.events),
@@ -291,11 +293,12 @@ export class Compactor {
   }
 
   #shareThroughput(): void {
-    const tasks = [...this.#running]
+    // An operator's compaction may be many tasks, of which the later ones wait for a thread. They get their share when another ends.
+    const tasks = [...this.#running].slice(0, backgroundThreads(this.#state.options))
     const smallest = Math.min(...tasks.map(({ bytes }) => bytes))
     const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
     const unit = this.#throttle.compactionThroughputBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
-    for (const task of tasks) task.control.bytesPerSecond = unit * weightOf(task)
+    for (const task of this.#running) task.control.bytesPerSecond = unit * weightOf(task)
   }
 
   #run(task: Task): Promise<void> {

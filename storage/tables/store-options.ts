@@ -81,3 +81,8 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   digestJobFromBytes: 2 << 20,
   partitionLimits: null,
 }
+
+/** For compactions and what else may take long: one more for a small compaction that overtakes the others (compactor.ts), and one for repairs. */
+export function backgroundThreads({ concurrentCompactors }: Pick<StoreOptions, "concurrentCompactors">): number {
+  return concurrentCompactors + 2
+}
