@@ -5,8 +5,8 @@
 //     [--cold-keys 2900000] [--heap 4G] [--chart peers.svg]
 //
 // For each workload: both servers run it until their rates stand still; then rounds in which they take turns at being first, of which
-// medians count; then as many rounds at 80 % of Cassandra's rate in an open loop, for the latencies. In these the server that is not
-// measured is paused: what one compacts or collects after its turn would be in the other's percentiles.
+// medians count; then as many rounds of LATENCY_SECONDS at 80 % of Cassandra's rate in an open loop, for the latencies. In these the server
+// that is not measured is paused: what one compacts or collects after its turn would be in the other's percentiles.
 import { execFileSync } from "node:child_process"
 import { writeFileSync } from "node:fs"
 import { availableParallelism, cpus, loadavg, totalmem } from "node:os"
@@ -30,6 +30,8 @@ const OPTIONS = {
 const STEADY_RUNS = 3
 const STEADY_SPREAD = 1.1
 const LATENCY_SHARE = 0.8
+/** Whatever `--seconds` says: a shorter run may lie between two pauses of a collector. */
+const LATENCY_SECONDS = 5
 /** For what the saturating rounds have left to do. */
 const LONGEST_SETTLING_MS = 15_000
 const SERIES = ["Belvedere", "Cassandra", "bare protocol"] as const
@@ -95,7 +97,7 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
   const of = (wanted: ServerProcess): LoadResult[] => results.filter(({ server }) => server === wanted)
   const rate = (server: ServerProcess): number => median(of(server).map(({ requestsPerSecond }) => requestsPerSecond))
   const cpuUs = (server: ServerProcess): number => median(of(server).map(({ serverAllUs }) => serverAllUs ?? Number.NaN))
-  const open = { ...load, rate: LATENCY_SHARE * rate(peer) }
+  const open = { ...load, seconds: LATENCY_SECONDS, warmSeconds: 1, rate: LATENCY_SHARE * rate(peer) }
   const oursOpen: LoadResult[] = []
   const peerOpen: LoadResult[] = []
   await Promise.all([ours, peer].map(({ pid }) => untilIdle(pid, LONGEST_SETTLING_MS)))
