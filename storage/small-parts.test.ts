@@ -8,7 +8,7 @@ import { BloomFilter } from "./sstable/bloom-filter.ts"
 import { FilterDirectory } from "./sstable/sstable-filter.ts"
 import { FILTER_ENTRY_BYTES } from "./sstable/sstable-format.ts"
 import { DataDirectory } from "./directory/data-directory.ts"
-import { DataDirectoryError, WriteRefusedError } from "./directory/errors.ts"
+import { DataDirectoryError, StoreClosedError, WriteRefusedError } from "./directory/errors.ts"
 import { Machine, TABLE } from "./testing-machine.ts"
 import { TextSink, simplePut } from "./testing.ts"
 
@@ -109,4 +109,14 @@ test("a write that comes when the store is closed is refused, and is no bug", as
   const store = await machine.open()
   await machine.settle(store.close())
   expect(() => store.apply(simplePut("k", 1, 1, "v"), "replica", null)).toThrow(WriteRefusedError)
+})
+
+test("a walk that goes on when the files are closed fails, and is no bug", async () => {
+  const machine = new Machine()
+  const store = await machine.open()
+  await machine.settle(Promise.resolve(store.apply(simplePut("k", 1, 1, "v"), "replica", null)))
+  await machine.settle(store.flush())
+  const cursor = store.cursor(TABLE.id, FULL_RANGE, null)
+  await machine.settle(store.close())
+  await expect(machine.settle(cursor.next(10, new TextSink()))).rejects.toThrow(StoreClosedError)
 })

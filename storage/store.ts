@@ -28,7 +28,7 @@ import { DirectReader } from "./read/direct-reader.ts"
 import { NearestReader } from "./read/nearest-reader.ts"
 import { ObservedEntries } from "./read/observed-entries.ts"
 import { bringIn, bringInFrom, warm } from "./sstable/missing-blocks.ts"
-import { TableTruncatedError, UnknownTableError, WriteRefusedError } from "./directory/errors.ts"
+import { StoreClosedError, TableTruncatedError, UnknownTableError, WriteRefusedError } from "./directory/errors.ts"
 import { isKnownEntry } from "./apply/known-entry.ts"
 import { readObligations } from "./log/log-obligations.ts"
 import type { MemorySpace } from "./memtable/memory-space.ts"
@@ -63,6 +63,7 @@ export class Store implements LocalStore {
   readonly #replayHolds: SegmentHold[]
   readonly #failures: ReadFailures
   #isClosed = false
+  #areFilesClosed = false
   readonly operations: StoreOperations
   readonly scrub: ScrubbedRows
   readonly entries: ObservedEntries
@@ -279,6 +280,7 @@ export class Store implements LocalStore {
     for (const table of this.#tables.values()) this.#nearestReader.forget(table)
     await this.#files.close()
     await this.#log.close()
+    this.#areFilesClosed = true
     for (const { sstables } of this.#tables.values()) for (const sstable of sstables) sstable.retire()
     this.#state.directory.close()
   }
@@ -329,6 +331,7 @@ export class Store implements LocalStore {
   /** False: there is more. A run that fails is not used again. */
   #runShare(run: ReadRun, command: ReadCommand): boolean {
     const table = this.#table(command.table.id, "a read")
+    if (this.#areFilesClosed && table.sstables.length > 0) throw new StoreClosedError("the store is closed")
     try {
       return run.run(table)
     } catch (error) {

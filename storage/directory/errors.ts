@@ -49,6 +49,11 @@ export class CommitLogError extends Error {
   }
 }
 
+/** A read began, or went on, when the files that it needs had been closed. */
+export class StoreClosedError extends Error {
+  override readonly name = "StoreClosedError"
+}
+
 /** The store takes no writes for now. Nothing of this one is kept; later ones may succeed. */
 export class WriteRefusedError extends Error {
   override readonly name: string = "WriteRefusedError"
