@@ -18,6 +18,7 @@ else {
   await scripts.run(join(bundle, process.argv[2] === "node" ? "whole.cjs" : "main.cjs")).main(process.argv)
   scripts.keep("started")
 }
+
 /** Commands whose start counts run from a bundle of the modules (docs/decisions/0060-bundle.md): its directory, or null. */
 async function findBundle() {
   if (!["start", "node", "nodetool"].includes(process.argv[2]) || process.env.BELVEDERE_BUNDLE === "off") return null

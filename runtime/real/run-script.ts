@@ -67,6 +67,7 @@ export class Scripts {
       try {
         write(placeOf(this.#cache, path), loaded)
       } catch {
+        // No room, or no right to.
         return
       }
     }
