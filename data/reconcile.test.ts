@@ -5,7 +5,7 @@ import { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "./bytes.ts"
 import { clusteringComparator } from "./comparator.ts"
 import { compareDeletions, coveringDeletion as coveringRange, disjointRangeTombstones, strongerDeletion } from "./range-tombstones.ts"
-import { compareCellPlaces, compareCells, compareMarkers, isLive, mergeRows, removes, rowDifference } from "./reconcile.ts"
+import { compareCellPlaces, compareCells, compareMarkers, isLive, mergeRows, removes, rowDifference, shownClustering } from "./reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "./row.ts"
 import { decodeRow, rowBytes } from "./row-format.ts"
 import { nativeType } from "./types/type-name.ts"
@@ -76,7 +76,8 @@ describe("laws", () => {
   test("M5 a covering deletion is like one of the row, but is not part of the result", () => {
     fc.assert(
       fc.property(rows, arbitraryDeletion, (list, over) => {
-        const first = list[0] as Row
+        // A covering deletion has no clustering, and so no say in which form of it is shown.
+        const first = { ...(list[0] as Row), clustering: Buffer.from(shownClustering(list)) }
         const inside = mergeRows([...list, { ...first, marker: null, deletion: over, complexDeletions: [], cells: [] }], null) as Row
         const outside = mergeRows(list, over)
         const deletion = inside.deletion as Deletion
