@@ -32,7 +32,6 @@ test("a module that is loaded later can be in one script with all the rest", asy
   const { entry, part, cache } = program()
   const bundle = await cachedBundle([entry, part], cache)
   expect(run(bundle, "whole.cjs")).toBe("first")
-  rmSync(join(bundle as string, "main-part.cjs"))
   expect(readdirSync(bundle as string).filter((name) => name.includes("part"))).toEqual([])
 })
 

@@ -4,6 +4,7 @@
 //
 // writes DIRECTORY/main.cjs, which exports what ENTRY does, and what that loads later. With MODULE, one that ENTRY would load later, there
 // is a whole.cjs too: the same, but MODULE and all it needs are in one script, in which a call is no look-up in another one's exports.
+// main.cjs then leaves MODULE out: whoever needs it runs whole.cjs.
 // --stamps prints those of the sources as JSON. A process of its own, because the bundler never gives its 280 MB back.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path"
@@ -19,20 +20,23 @@ const { values, positionals } = parseArgs({ options: { stamps: { type: "boolean"
 const [entry, directory, module] = positionals.map((path) => resolve(path)) as [string, string, string?]
 const stamps = new Map<string, SourceStamp>()
 const exported = `export * from ${JSON.stringify(entry)}`
-await Promise.all([write("main", exported), module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}`)])
+await Promise.all([write("main", exported, module), module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}`)])
 writeFileSync(join(directory, "LICENSES"), licenses())
 if (values.stamps === true) console.log(JSON.stringify([...stamps.values()]))
 
-async function write(name: string, root: string): Promise<void> {
+async function write(name: string, root: string, without?: string): Promise<void> {
   await build({
     input: { [name]: ROOT },
     platform: "node",
     // The simulator's commands never run from the command line's bundle, and would cut it into more files.
-    external: (id) => (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) || id.startsWith("../simulation/commands/"),
+    external: (id, from) => (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) || id.startsWith("../simulation/commands/")
+      || (from !== undefined && resolve(dirname(from), id) === without),
     plugins: [{ name: "sources", resolveId: (id) => (id === ROOT ? id : null), load: (id) => (id === ROOT ? root : load(id)) }],
     logLevel: "silent",
     output: {
       dir: directory, format: "cjs", strict: true, dynamicImportInCjs: false, comments: false,
+      // Scripts that have a whole node go without white space, for the size of the package. Names stay.
+      minify: without === undefined && { compress: false, mangle: false, codegen: { removeWhitespace: true } },
       entryFileNames: "[name].cjs", chunkFileNames: `${name}-[name].cjs`, codeSplitting: { groups: [{ name: "first", tags: ["$initial"] }] },
     },
   })
