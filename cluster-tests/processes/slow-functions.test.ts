@@ -40,6 +40,7 @@ test("whoever asks for little does not wait for all calls of another", async () 
   const waits: number[] = []
   while (!isDone) waits.push(await timed(() => other.execute("SELECT v FROM ks.t WHERE k = 1 AND c = 1")))
   expect(Math.max(...waits)).toBeLessThan((await read) / 4)
-  const inserts = Array.from({ length: ROWS }, (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${rounds + c}))`)
+  // Many more than it takes: the machine may be faster now than when the call was measured.
+  const inserts = Array.from({ length: 5 * ROWS }, (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${rounds + c}))`)
   await expect(busy.batch(inserts, {})).rejects.toThrow(/User defined function ks.burn : \(int\) -> int ran longer than 200ms/)
 }, 60_000)
