@@ -234,8 +234,8 @@ export interface LocalStore {
    */
   nearest?(table: TableId, nearest: Nearest): Promise<NearestRows | null>
   cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor
-  /** Calls `done` once the log is synced past `position`; while anyone waits the log syncs back to back, at least 2 ms apart. */
-  onDurable(position: LogPosition, done: () => void): void
+  /** Calls `done` once the log is synced past `position`; while anyone waits the log syncs back to back, 2 ms apart unless one is urgent. */
+  onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void
   hold(position: LogPosition): SegmentHold
   /** Of the newest record: when it is durable, so is everything that a read can have seen. */
   lastPosition(): LogPosition

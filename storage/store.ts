@@ -208,8 +208,8 @@ export class Store implements LocalStore {
     return new StoreCursor(schema, range, from, (command, sink, isEnough) => this.#range(this.#table(table, "a cursor"), command, sink, isEnough))
   }
 
-  onDurable(position: LogPosition, done: () => void): void {
-    this.#log.onDurable(position, done)
+  onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
+    this.#log.onDurable(position, done, urgency)
   }
   hold(position: LogPosition): SegmentHold {
     return this.#log.hold(position)

@@ -72,6 +72,15 @@ function waits(cluster: SimulatedCluster, work: Promise<unknown>, forMs: number)
   return cluster.wait(Promise.race([work.then(() => false), cluster.simulation.clock.sleep(forMs).then(() => true)]))
 }
 
+test.each([[1, 2], [3, 5]])("one update behind the other waits for disks and links, and for no pause between syncs: %i nodes", async (nodes, mostMs) => {
+  const cluster = await start(nodes)
+  await cluster.wait(told(cluster, 1))
+  const { scheduler } = cluster.simulation
+  const beforeMicros = scheduler.nowMicros
+  for (let update = 0; update < 20; update++) expect(await cluster.wait(told(cluster, 1, "UPDATE ks.t SET v = 2 WHERE k = 'k' IF EXISTS"))).toBe(true)
+  expect((scheduler.nowMicros - beforeMicros) / 1000 / 20).toBeLessThan(mostMs)
+})
+
 function owners(cluster: SimulatedCluster): readonly [number, number] {
   const { high, low } = tokenOf(KEY)
   return cluster.node(1).metadata.current().placement("ks", high, low).read as [number, number]

@@ -155,13 +155,13 @@ export class PaxosReplica {
     const { trace } = tracing
     return new Promise((resolve, reject) => {
       const take = (before: AcceptorState, nowSeconds: number): Maybe<void> => andThen(step(before), ({ state, answer }) => {
-        if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer))
+        if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer), "urgent")
         const mutation = state.accepted === before.accepted
           ? promiseMutation(this.#paxos(), table, key, state.promised as Ballot, nowSeconds)
           : acceptMutation(this.#paxos(), table, key, state.accepted as Proposal, nowSeconds)
         return andThen(tracing.run(trace, () => store.apply(mutation, "replica", null)), (position) => {
           this.#written = store.lastPosition()
-          store.onDurable(position, () => resolve(answer))
+          store.onDurable(position, () => resolve(answer), "urgent")
         })
       })
       const taken = this.#withState(table, key, take, isLate)

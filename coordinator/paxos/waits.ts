@@ -14,7 +14,7 @@ export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: Req
       if (waiting.requestId === 0) return
       requests.remove(waiting)
       resolve(true)
-    })
+    }, "urgent")
   })
 }
 

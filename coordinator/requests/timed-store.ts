@@ -211,8 +211,8 @@ export class TimedStore implements LocalStore {
   cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor {
     return this.#store.cursor(table, range, from)
   }
-  onDurable(position: LogPosition, done: () => void): void {
-    this.#store.onDurable(position, done)
+  onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
+    this.#store.onDurable(position, done, urgency)
   }
   hold(position: LogPosition): SegmentHold {
     return this.#store.hold(position)

@@ -1,8 +1,9 @@
 // When the commit log is synced, and who waits for it.
 //
 // 1. At least every `periodMs`; and back to back, one sync in flight, while somebody waits. Between the end of one and the
-//    start of the next `pauseMs` pass: 2 ms when only views and Paxos wait (periodic), none when every write does (batch: what
-//    arrives during a sync shares the next one), the window of group commit (group).
+//    start of the next `pauseMs` pass: 2 ms when only views wait (periodic), none when every write does (batch: what arrives
+//    during a sync shares the next one), the window of group commit (group). A step of Paxos is urgent: its client waits for
+//    up to three syncs in a row, so it ends any pause but that window.
 // 2. A sync covers the segments in their order, then their names in the directory. Only then is anything durable.
 // 3. A sync that fails ends it for good: what the operating system kept is unknown. With `ignoreFailures` those who wait with
 //    their clients are told, and the next sync first writes again what no sync has covered, as it is read back and checked.
@@ -17,6 +18,8 @@ import { CommitLogError, CorruptFileError } from "../directory/errors.ts"
 export interface LogSyncOptions {
   readonly periodMs: number
   readonly pauseMs: number
+  /** While an urgent waiter waits. */
+  readonly urgentPauseMs: number
   readonly ignoreFailures: boolean
 }
 
@@ -37,6 +40,7 @@ interface Waiter {
   readonly done: (failure: CommitLogError | null) => void
   /** Nobody's answer hangs on it: waits on when a failure is ignored. */
   readonly isPatient: boolean
+  readonly isUrgent: boolean
 }
 
 export function isBefore(a: LogPosition, b: LogPosition): boolean {
@@ -53,7 +57,9 @@ export class LogSync {
   readonly #log: SyncedLog
   #waiters: Waiter[] = []
   #isSyncing = false
-  #isSet = false
+  /** The pause behind which the next sync is set to start; null: none is set. */
+  #setPauseMs: number | null = null
+  #pauseTimer: Timer | null = null
   #lastMs = Number.NEGATIVE_INFINITY
   #timer: Timer | null = null
   #failure: CommitLogError | null = null
@@ -68,19 +74,19 @@ export class LogSync {
     this.#log = log
   }
 
-  wait(position: LogPosition, isPatient: boolean, done: Waiter["done"]): void {
-    const isDurable = isBefore(position, this.durable)
+  wait(waiter: Waiter): void {
+    const isDurable = isBefore(waiter.position, this.durable)
     if (isDurable || this.#failure !== null) {
-      done(isDurable ? null : this.#failure)
+      waiter.done(isDurable ? null : this.#failure)
       return
     }
-    this.#waiters.push({ position, done, isPatient })
-    this.#set()
+    this.#waiters.push(waiter)
+    this.#set(waiter.isUrgent)
   }
 
   /** Something was written: it is synced within the period, or at once when somebody waits. */
   written(): void {
-    if (this.#waiters.length > 0) this.#set()
+    if (this.#waiters.length > 0) this.#set(false)
     this.#setTimer()
   }
 
@@ -88,7 +94,7 @@ export class LogSync {
     if (this.#timer !== null || this.#isClosed) return
     this.#timer = this.#clock.after(this.#options.periodMs, () => {
       this.#timer = null
-      if (this.#log.unsynced().length > 0) this.#set()
+      if (this.#log.unsynced().length > 0) this.#set(false)
     })
   }
 
@@ -111,17 +117,21 @@ export class LogSync {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
   }
 
-  #set(): void {
-    if (this.#isSyncing || this.#isSet || this.#failure !== null) return
-    this.#isSet = true
-    const waitMs = this.#lastMs + this.#options.pauseMs - this.#clock.monotonicMs()
+  #set(isUrgent: boolean): void {
+    if (this.#isSyncing || this.#failure !== null) return
+    const pauseMs = isUrgent ? this.#options.urgentPauseMs : this.#options.pauseMs
+    if (this.#setPauseMs !== null && this.#setPauseMs <= pauseMs) return
+    if (this.#pauseTimer !== null) this.#clock.cancel(this.#pauseTimer)
+    const waitMs = this.#lastMs + pauseMs - this.#clock.monotonicMs()
+    this.#setPauseMs = waitMs <= 0 ? 0 : pauseMs
+    this.#pauseTimer = waitMs <= 0 ? null : this.#clock.after(waitMs, () => this.#start())
     // Not before the turn's end: all that wait in this turn share the sync.
     if (waitMs <= 0) this.#clock.atTurnEnd(() => this.#start())
-    else this.#clock.after(waitMs, () => this.#start())
   }
 
   #start(): void {
-    this.#isSet = false
+    this.#setPauseMs = null
+    this.#pauseTimer = null
     if (this.#isClosed || this.#isSyncing || this.#failure !== null) return
     this.#log.writeOutQuietly()
     const segments = this.#log.unsynced()
@@ -180,7 +190,7 @@ export class LogSync {
     const waiting = this.#waiters
     this.#waiters = waiting.filter(({ position }) => !isBefore(position, this.durable))
     // Who waits for a record that the disk did not take (ignoreFailures) waits for the next one: nothing to sync until then.
-    if (this.#waiters.length > 0 && segments.length > 0) this.#set()
+    if (this.#waiters.length > 0 && segments.length > 0) this.#set(this.#waiters.some(({ isUrgent }) => isUrgent))
     this.#tell(null, waiting.filter(({ position }) => isBefore(position, this.durable)))
   }
 

@@ -177,6 +177,26 @@ test("whoever waits for durability is called in order, by syncs at least 2 ms ap
   await machine.settle(store.close())
 })
 
+test.each([["periodic", 0, 2], ["group", 50, 52]] as const)("an urgent waiter ends the pause between syncs, but no window (%s)", async (commitlogSync, leastMs, mostMs) => {
+  const machine = new Machine()
+  const store = await machine.open({ commitlogSync, commitlogSyncGroupWindowMs: 50 })
+  const durable = (number: number, urgency?: "urgent"): Promise<void> => new Promise((resolve) => {
+    void store.apply(simplePut("k", number, 1, "v"), "client", null)
+    store.onDurable(store.lastPosition(), resolve, urgency)
+  })
+  await machine.settle(durable(0))
+  for (let number = 1; number < 20; number += 2) {
+    const beforeMicros = machine.simulation.scheduler.nowMicros
+    const unhurried = durable(number)
+    await machine.settle(Promise.all([unhurried, durable(number + 1, "urgent")]))
+    const tookMs = (machine.simulation.scheduler.nowMicros - beforeMicros) / 1000
+    expect(tookMs).toBeGreaterThan(leastMs)
+    expect(tookMs).toBeLessThan(mostMs)
+  }
+  machine.losePower()
+  expect(values(await machine.open()).length).toBe(21)
+})
+
 test("without anybody waiting the log is synced once per period, and not when nothing was written", async () => {
   const machine = new Machine()
   const store = await machine.open({ commitlogSyncPeriodMs: 100 })

@@ -23,7 +23,7 @@ import { Segment, SegmentFiles } from "./commit-log-segments.ts"
 import { LogSync } from "./commit-log-sync.ts"
 import { CommitLogError, DiskFullError, isUsedUp } from "../directory/errors.ts"
 
-/** Between syncs in periodic mode while somebody waits. */
+/** Between syncs in periodic mode while somebody waits who is not urgent. */
 const SYNC_PAUSE_MS = 2
 /** A chunk is written before the turn ends when it is this large. */
 const CHUNK_BYTES = 1 << 20
@@ -90,8 +90,10 @@ export class CommitLog {
     this.#nextSegment = nextSegment
     this.#generation = Math.floor(clock.nowMicros() / 1000) >>> 0
     this.#files = new SegmentFiles(disk, directory, options.segmentBytes)
-    const pauseMs = options.sync === "periodic" ? SYNC_PAUSE_MS : options.sync === "group" ? options.groupWindowMs : 0
-    this.#sync = new LogSync(disk, clock, directory, { segment: nextSegment, offset: 0 }, { periodMs: options.syncPeriodMs, pauseMs, ignoreFailures: options.ignoreFailures }, {
+    const urgentPauseMs = options.sync === "group" ? options.groupWindowMs : 0
+    const pauseMs = options.sync === "periodic" ? SYNC_PAUSE_MS : urgentPauseMs
+    const syncOptions = { periodMs: options.syncPeriodMs, pauseMs, urgentPauseMs, ignoreFailures: options.ignoreFailures }
+    this.#sync = new LogSync(disk, clock, directory, { segment: nextSegment, offset: 0 }, syncOptions, {
       writeOutQuietly: () => this.#writeOutQuietly(),
       unsynced: () => this.#unsynced(),
       synced: () => this.#closeSynced(),
@@ -215,16 +217,17 @@ export class CommitLog {
   }
 
   /** Calls `done` once a sync has covered the position; at once when one has. Never after a failure that is not ignored. */
-  onDurable(position: LogPosition, done: () => void): void {
-    this.#sync.wait(position, true, (failure) => {
+  onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
+    const ended = (failure: CommitLogError | null): void => {
       if (failure === null) done()
-    })
+    }
+    this.#sync.wait({ position, done: ended, isPatient: true, isUrgent: urgency === "urgent" })
   }
 
   /** Resolves once a sync has covered the position; rejects with CommitLogError. */
   durable(position: LogPosition): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#sync.wait(position, false, (failure) => (failure === null ? resolve() : reject(failure)))
+      this.#sync.wait({ position, done: (failure) => (failure === null ? resolve() : reject(failure)), isPatient: false, isUrgent: false })
     })
   }
 
