@@ -60,7 +60,7 @@ async function fill({ target, pid }: ServerProcess, keys: number): Promise<void>
   await untilIdle(pid, LONGEST_SETTLING_MS)
 }
 
-/** Memory and backlog are the highest that were seen. */
+/** Memory and backlog are the highest that were seen. The client's work is always the same: its CPU time shows how fast the host was. */
 async function runPeriod(server: ServerProcess, period: number, keys: number, seconds: number) {
   const write = writeRow(keys)
   const statements = { ...write, inTurnWith: [write, write, readRow(keys)] }
@@ -71,9 +71,9 @@ async function runPeriod(server: ServerProcess, period: number, keys: number, se
     behind = Math.max(behind, await sstablesBehind(server))
     resident = Math.max(resident, residentMiB(server.pid))
   } while ((await Promise.race([running, sleep(LOOK_EVERY_MS, null)])) === null)
-  const { requestsPerSecond, serverAllUs, p99Ms, errors } = await running
+  const { requestsPerSecond, serverAllUs, clientUs, p99Ms, errors } = await running
   return {
-    period: String(period), "requests/s": requestsPerSecond, "all us": serverAllUs, "p99 ms": p99Ms, errors,
+    period: String(period), "requests/s": requestsPerSecond, "all us": serverAllUs, "client us": clientUs, "p99 ms": p99Ms, errors,
     "resident MiB": resident, "SSTables behind": behind,
   }
 }

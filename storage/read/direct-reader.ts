@@ -18,6 +18,7 @@ import { PartitionMerge, STEP } from "../merge/partition-merge.ts"
 import type { PartitionSource } from "../merge/partition-source.ts"
 import { slicesAfter } from "./read-run.ts"
 import { compareTimestampAt, isLiveRow } from "../merge/row-merge.ts"
+import { isRuledOut, sieve } from "../sstable/filter-sieve.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
@@ -84,7 +85,9 @@ function readNewest(store: TableStore, read: DirectRead, sink: DirectSink): bool
 /** The same among the SSTables from `from` on: nothing newer has the row. */
 function readFiles(store: TableStore, from: number, read: DirectRead, sink: DirectSink): boolean {
   const { sstables } = store
+  const sieved = from === 0 ? sieve(sstables, read.tokenHigh, read.tokenLow) : 0
   for (let index = from; index < sstables.length; index++) {
+    if (isRuledOut(sieved, index)) continue
     const source = openFile(store, sstables[index] as SSTable, read)
     if (source === null) continue
     try {
@@ -141,5 +144,5 @@ function isInFiles(store: TableStore, from: number, read: DirectRead): boolean {
 
 /** Null: nothing of the partition is there, or surely nothing that the read asks for. */
 function openFile(store: TableStore, sstable: SSTable, read: DirectRead): PartitionSource | null {
-  return sstable.mayHaveRows(read.slices, store.schema) ? store.openSSTable(sstable, read.tokenHigh, read.tokenLow, read.key) : null
+  return sstable.filter.spans(read.tokenHigh) && sstable.mayHaveRows(read.slices, store.schema) ? store.openSSTable(sstable, read.tokenHigh, read.tokenLow, read.key) : null
 }

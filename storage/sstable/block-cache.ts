@@ -11,6 +11,7 @@
 // clock (jobs, whose work goes on over many turns) slabs are never filled again, and the collector takes them.
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { BlockTable } from "./block-table.ts"
 
 /** Bytes in a slab, and what they mean. */
 export interface CachedBlock {
@@ -26,15 +27,15 @@ export interface CachedBlock {
 
 /** The cached blocks of one file, by index. */
 export class CachedFile<Block extends CachedBlock = CachedBlock> {
-  readonly #sparse: Map<number, Block> | null
+  #sparse: BlockTable<Block> | null
   readonly #dense: (Block | undefined)[]
 
   /**
    * With a `count` of blocks each has a place in an array, 8 bytes, whether it is here or not: for those that every read asks for,
-   * since a look into a map waits for memory three times. Without, only those that are here cost memory.
+   * since a hash table waits for memory twice. Without, only those that are here cost memory.
    */
   constructor(count: number | null = null) {
-    this.#sparse = count === null ? new Map() : null
+    this.#sparse = count === null ? new BlockTable() : null
     this.#dense = new Array<Block | undefined>(count ?? 0).fill(undefined)
   }
 
@@ -52,7 +53,7 @@ export class CachedFile<Block extends CachedBlock = CachedBlock> {
   /** Returns how many it had. */
   clear(): number {
     const count = this.#sparse?.size ?? this.#dense.reduce((sum, block) => (block === undefined ? sum : sum + 1), 0)
-    this.#sparse?.clear()
+    if (this.#sparse !== null) this.#sparse = new BlockTable()
     this.#dense.fill(undefined)
     return count
   }

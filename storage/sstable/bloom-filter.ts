@@ -6,18 +6,18 @@ const HEADER_BYTES = 4
 const MAX_BITS = 2 ** 31
 
 export class BloomFilter {
-  readonly #bytes: Buffer
-  /** Where the bits begin in `#bytes`. */
-  readonly #at: number
+  readonly bytes: Buffer
+  /** Where the bits begin in `bytes`. */
+  readonly bitsAt: number
+  readonly hashes: number
   readonly #bitCount: number
-  readonly #hashes: number
 
   /** The encoded filter that lies there; it is not copied. */
   constructor(bytes: Buffer, start = 0, size = bytes.length) {
-    this.#bytes = bytes
-    this.#at = start + HEADER_BYTES
+    this.bytes = bytes
+    this.bitsAt = start + HEADER_BYTES
     this.#bitCount = (size - HEADER_BYTES) * 8
-    this.#hashes = bytes[start] as number
+    this.hashes = bytes[start] as number
   }
 
   /** For `keys` keys; `falsePositives` is the wanted share of false answers, in (0, 1); from 1 on the filter is empty and always says "perhaps". */
@@ -31,7 +31,7 @@ export class BloomFilter {
 
   /** A view. */
   encode(): Buffer {
-    return this.#bytes.subarray(this.#at - HEADER_BYTES, this.#at + this.byteLength)
+    return this.bytes.subarray(this.bitsAt - HEADER_BYTES, this.bitsAt + this.byteLength)
   }
 
   get byteLength(): number {
@@ -41,10 +41,10 @@ export class BloomFilter {
   add(tokenHigh: number, tokenLow: number): void {
     let hash = tokenLow >>> 0
     const step = stepOf(tokenHigh, tokenLow)
-    for (let left = this.#hashes; left > 0; left--) {
+    for (let left = this.hashes; left > 0; left--) {
       const bit = this.#bitOf(hash)
-      const at = this.#at + (bit >>> 3)
-      this.#bytes[at] = (this.#bytes[at] as number) | (1 << (bit & 7))
+      const at = this.bitsAt + (bit >>> 3)
+      this.bytes[at] = (this.bytes[at] as number) | (1 << (bit & 7))
       hash = (hash + step) >>> 0
     }
   }
@@ -52,7 +52,7 @@ export class BloomFilter {
   mayContain(tokenHigh: number, tokenLow: number): boolean {
     let hash = tokenLow >>> 0
     const step = stepOf(tokenHigh, tokenLow)
-    let left = this.#hashes
+    let left = this.hashes
     // Three bits for one branch: the processor waits for them together, and foresees the answer seven times in eight, not every other time.
     for (; left >= 3; left -= 3) {
       if ((this.#bit(hash) & this.#bit(hash + step) & this.#bit(hash + step + step)) === 0) return false
@@ -65,9 +65,17 @@ export class BloomFilter {
     return true
   }
 
+  /** Puts the numbers of the token's first three bits, counted from `bitsAt`, at `into[at]` and behind. REQUIRES: three hashes or more. */
+  locate(tokenHigh: number, tokenLow: number, into: Int32Array, at: number): void {
+    const step = stepOf(tokenHigh, tokenLow)
+    into[at] = this.#bitOf(tokenLow)
+    into[at + 1] = this.#bitOf(tokenLow + step)
+    into[at + 2] = this.#bitOf(tokenLow + step + step)
+  }
+
   #bit(hash: number): number {
     const bit = this.#bitOf(hash)
-    return ((this.#bytes[this.#at + (bit >>> 3)] as number) >>> (bit & 7)) & 1
+    return ((this.bytes[this.bitsAt + (bit >>> 3)] as number) >>> (bit & 7)) & 1
   }
 
   /** Unless all three are plainly unsigned, V8 takes the remainder of doubles: `add` took 98 ns, and takes 30. */

@@ -39,8 +39,13 @@ export class FilterWriter {
     const { buffer, length } = this.#tokens
     // A filter for no keys would say "perhaps" to every token behind the file's last.
     const filter = BloomFilter.create(Math.max(length / TOKEN_BYTES, 1), this.#falsePositives)
-    for (let at = 0; at < length; at += TOKEN_BYTES) filter.add(readInt32(buffer, at), readUint32(buffer, at + 4))
+    addTokens(buffer, length, filter)
     this.#tokens.reset()
     return filter.encode()
   }
+}
+
+/** By itself: V8 compiled `take` in the middle of this loop, and threw that away behind it, for each filter block. */
+function addTokens(tokens: Buffer, length: number, filter: BloomFilter): void {
+  for (let at = 0; at < length; at += TOKEN_BYTES) filter.add(readInt32(tokens, at), readUint32(tokens, at + 4))
 }

@@ -3,19 +3,18 @@
 // filter of the partitions behind the last one, which is the only filter of a small file.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError, readInt32, readUint32 } from "../../data/bytes.ts"
-import type { CachedBlock } from "./block-cache.ts"
+import { highOfBigInt } from "../../data/timestamp.ts"
+import type { BlockCache, CachedBlock, CachedFile } from "./block-cache.ts"
 import { BloomFilter } from "./bloom-filter.ts"
-import { FILTER_ENTRY_BYTES } from "./sstable-format.ts"
+import { FILTER_ENTRY_BYTES, type SSTableStatistics } from "./sstable-format.ts"
 
 export class FilterBlock extends BloomFilter implements CachedBlock {
-  readonly bytes: Buffer
   readonly start: number
   readonly size: number
   isUsed = false
 
   constructor(bytes: Buffer, start: number, size: number) {
     super(bytes, start, size)
-    this.bytes = bytes
     this.start = start
     this.size = size
   }
@@ -29,12 +28,16 @@ export class FilterDirectory {
   /** Filter blocks. */
   readonly count: number
   readonly #entries: Buffer
+  /** Of each block's last token: a search touches a fifth of the memory. */
+  readonly #lastHighs: Int32Array
 
   /** Throws CorruptionError; `offset` is where the entries are stored. */
   constructor(entries: Buffer, offset: number) {
     if (entries.length % FILTER_ENTRY_BYTES !== 0) throw new CorruptionError("expected whole entries of filter blocks", offset)
     this.count = entries.length / FILTER_ENTRY_BYTES
     this.#entries = entries
+    this.#lastHighs = new Int32Array(this.count)
+    for (let block = 0; block < this.count; block++) this.#lastHighs[block] = readInt32(entries, block * FILTER_ENTRY_BYTES)
   }
 
   /** The first filter block whose last token is not below this one; `count` when there is none. */
@@ -53,9 +56,8 @@ export class FilterDirectory {
   }
 
   #endsBefore(block: number, tokenHigh: number, tokenLow: number): boolean {
-    const at = block * FILTER_ENTRY_BYTES
-    const lastHigh = readInt32(this.#entries, at)
-    return lastHigh < tokenHigh || (lastHigh === tokenHigh && readUint32(this.#entries, at + 4) < tokenLow >>> 0)
+    const lastHigh = this.#lastHighs[block] as number
+    return lastHigh < tokenHigh || (lastHigh === tokenHigh && readUint32(this.#entries, block * FILTER_ENTRY_BYTES + 4) < tokenLow >>> 0)
   }
 
   blockOffset(block: number): number {
@@ -67,21 +69,50 @@ export class FilterDirectory {
   }
 }
 
+export interface FilterSections {
+  readonly filterDirectory: FilterDirectory
+  readonly lastFilter: BloomFilter
+  readonly statistics: SSTableStatistics
+}
+
 export class SSTableFilter {
   readonly directory: FilterDirectory
   readonly #last: BloomFilter
-  readonly #load: (block: number) => FilterBlock
+  /** The upper halves of the file's first and last token. */
+  readonly #firstHigh: number
+  readonly #lastHigh: number
+  readonly #cache: BlockCache
+  readonly #blocks: CachedFile<FilterBlock>
+  readonly #read: (block: number) => FilterBlock
 
-  constructor(directory: FilterDirectory, last: BloomFilter, load: (block: number) => FilterBlock) {
-    this.directory = directory
-    this.#last = last
-    this.#load = load
+  /** `read` brings a filter block that is not among `blocks` of the cache, and leaves it there. */
+  constructor({ filterDirectory, lastFilter, statistics }: FilterSections, cache: BlockCache, blocks: CachedFile<FilterBlock>, read: (block: number) => FilterBlock) {
+    this.directory = filterDirectory
+    this.#last = lastFilter
+    this.#firstHigh = highOfBigInt(BigInt(statistics.firstToken))
+    this.#lastHigh = highOfBigInt(BigInt(statistics.lastToken))
+    this.#cache = cache
+    this.#blocks = blocks
+    this.#read = read
+  }
+
+  /** False: the token lies before or behind all of the file, as in all but one file of a level or of the shards. */
+  spans(tokenHigh: number): boolean {
+    return tokenHigh >= this.#firstHigh && tokenHigh <= this.#lastHigh
   }
 
   /** False: the file has no partition of the token. May read a filter block: throws CorruptFileError, DiskError. */
   mayContain(tokenHigh: number, tokenLow: number): boolean {
+    if (!this.spans(tokenHigh)) return false
     const block = this.directory.blockOf(tokenHigh, tokenLow)
     return (block === this.directory.count ? this.#last : this.#load(block)).mayContain(tokenHigh, tokenLow)
+  }
+
+  /** The filter that `mayContain` asks. Null: it asks none, or that is not in memory. */
+  inMemory(tokenHigh: number, tokenLow: number): BloomFilter | null {
+    if (!this.spans(tokenHigh)) return null
+    const block = this.directory.blockOf(tokenHigh, tokenLow)
+    return block === this.directory.count ? this.#last : this.#cache.get(this.#blocks, block)
   }
 
   /** Reads every filter block. Throws as `mayContain` does. */
@@ -91,12 +122,16 @@ export class SSTableFilter {
 
   /** In memory while the file is open, outside the cache. */
   get residentBytes(): number {
-    return this.#last.byteLength + this.directory.count * FILTER_ENTRY_BYTES
+    return this.#last.byteLength + this.directory.count * (FILTER_ENTRY_BYTES + Int32Array.BYTES_PER_ELEMENT)
   }
   /** On the disk. */
   get storedBytes(): number {
-    let bytes = this.residentBytes
+    let bytes = this.#last.byteLength + this.directory.count * FILTER_ENTRY_BYTES
     for (let block = 0; block < this.directory.count; block++) bytes += this.directory.storedSize(block)
     return bytes
+  }
+
+  #load(block: number): FilterBlock {
+    return this.#cache.get(this.#blocks, block) ?? this.#read(block)
   }
 }

@@ -8,7 +8,7 @@ import { CorruptionError } from "../../data/bytes.ts"
 import { DataDirectoryError } from "../directory/errors.ts"
 import { BloomFilter } from "./bloom-filter.ts"
 import { readNowAt } from "./read-at.ts"
-import { FilterDirectory } from "./sstable-filter.ts"
+import { FilterDirectory, type FilterSections } from "./sstable-filter.ts"
 import {
   FILE_HEADER_BYTES, FOOTER_BYTES, INDEX_FANOUT, type SSTableStatistics, type Section, checkFileHeader, decodeFooter,
 } from "./sstable-format.ts"
@@ -22,11 +22,8 @@ const CRC_BYTES = 4
 /** Work that may be paused wherever it yields. */
 export type Steps<Result> = Generator<void, Result, void>
 
-export interface Sections {
+export interface Sections extends FilterSections {
   readonly summary: Summary
-  readonly filterDirectory: FilterDirectory
-  readonly lastFilter: BloomFilter
-  readonly statistics: SSTableStatistics
   readonly dictionary: Buffer
 }
 

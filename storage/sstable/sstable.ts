@@ -71,7 +71,7 @@ export class SSTable {
     this.#indexBlocks = new CachedFile(parts.summary.entries.count)
     this.#filterBlocks = new CachedFile(parts.filterDirectory.count)
     this.index = new SSTableIndex(parts.summary, (index) => this.#indexBlock(index))
-    this.filter = new SSTableFilter(parts.filterDirectory, parts.lastFilter, (index) => this.#filterBlock(index))
+    this.filter = new SSTableFilter(parts, cache.filters, this.#filterBlocks, (index) => this.#readFilterBlock(index))
     this.statistics = parts.statistics
     const maxTimestamp = BigInt(parts.statistics.maxTimestamp)
     this.maxTimestampHigh = highOfBigInt(maxTimestamp)
@@ -127,7 +127,7 @@ export class SSTable {
    * loaded. What else is needed (a slice over many blocks) is read when it comes.
    */
   missing(table: TableSchema, tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[], reversed: boolean, into: MissingBlock[]): void {
-    if (!this.mayHaveRows(slices, table) || this.#isFilterMissing(tokenHigh, tokenLow, into)) return
+    if (!this.filter.spans(tokenHigh) || !this.mayHaveRows(slices, table) || this.#isFilterMissing(tokenHigh, tokenLow, into)) return
     if (!this.filter.mayContain(tokenHigh, tokenLow)) return
     const { index } = this
     if (this.#isIndexMissing(index.indexBlockOf(tokenHigh, tokenLow, key), into)) return
@@ -233,9 +233,7 @@ export class SSTable {
     return this.#keepIndexBlock(index, this.#stored(offset, size, null), size, offset)
   }
 
-  #filterBlock(index: number): FilterBlock {
-    const block = this.#cache.filters.get(this.#filterBlocks, index)
-    if (block !== null) return block
+  #readFilterBlock(index: number): FilterBlock {
     const offset = this.filter.directory.blockOffset(index)
     const size = this.filter.directory.storedSize(index)
     return this.#keepFilterBlock(index, this.#stored(offset, size, null), size, offset)

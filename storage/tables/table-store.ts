@@ -13,6 +13,7 @@ import type { Part } from "../memtable/put-update.ts"
 import type { PartitionMerge } from "../merge/partition-merge.ts"
 import type { PartitionCursor } from "../merge/partition-source.ts"
 import { RangeTombstoneCache, type TombstoneSpace } from "../merge/range-tombstone-cache.ts"
+import { isRuledOut, sieve } from "../sstable/filter-sieve.ts"
 import { SSTableCursor, SSTableSource } from "../sstable/sstable-source.ts"
 import type { MissingBlock, SSTable } from "../sstable/sstable.ts"
 import type { VectorCache } from "../vectors/vector-cache.ts"
@@ -176,9 +177,13 @@ export class TableStore {
       const frozen = memtable.find(tokenHigh, tokenLow, key, 0, key.length)
       if (frozen !== 0) merge.add(this.openMemtable(memtable, frozen))
     }
+    let sieved: number | null = null
     for (let index = 0; index < sstables.length; index++) {
-      if (slices !== null && merge.only !== null && isWholeRow(merge.only, slices, this.schema, sstables, index)) return
       const sstable = sstables[index] as SSTable
+      if (isRuledOut(sieved ?? 0, index) || !sstable.filter.spans(tokenHigh)) continue
+      if (slices !== null && merge.only !== null && isWholeRow(merge.only, slices, this.schema, sstables, index)) return
+      // Not earlier: a memtable may have all of the row.
+      sieved ??= sieve(sstables, tokenHigh, tokenLow)
       if (slices !== null && !sstable.mayHaveRows(slices, this.schema)) continue
       const source = this.openSSTable(sstable, tokenHigh, tokenLow, key)
       if (source !== null) merge.add(source)
