@@ -1,5 +1,6 @@
 import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { BlockCache, type CachedBlock, CachedFile } from "./block-cache.ts"
 
 class TestBlock implements CachedBlock {
@@ -111,4 +112,44 @@ test("a forgotten file leaves the others what they have, and its room", () => {
   expect(cache.get(kept, 1)?.content).toBe("more")
   cache.forget(kept)
   expect(cache.bytes).toBe(0)
+})
+
+/** Reads at random, each of a data block and of one of 3,000 index blocks, all of 1 KiB. Returns the share of each that was not found. */
+function reads(cache: BlockCache, dataBlocks: number, indexFile: CachedFile<TestBlock> | null): { data: number; index: number } {
+  const random = new SimulatedRandom(1)
+  const dataFile = new CachedFile<TestBlock>()
+  const missed = (from: BlockCache, file: CachedFile<TestBlock>, index: number): number => {
+    const content = String(index).padEnd(1024)
+    const found = from.get(file, index)
+    if (found === null) put(from, file, index, content)
+    // As a read does that has waited for the disk.
+    if (from.get(file, index)?.content !== content) expect.fail(`block ${index} is not what was put`)
+    return found === null ? 1 : 0
+  }
+  const misses = { data: 0, index: 0 }
+  for (let read = 0; read < 60_000; read++) {
+    if (read === 50_000) misses.data = misses.index = 0
+    if (indexFile !== null) misses.index += missed(cache.index, indexFile, random.below(3000)) / 10_000
+    misses.data += missed(cache, dataFile, random.below(dataBlocks)) / 10_000
+    if (cache.bytes + cache.index.bytes > 6 << 20) expect.fail("the caches have more than their budget")
+  }
+  return misses
+}
+
+test("index blocks get the room of data blocks that are seldom read twice, and give it back when they are no longer read", () => {
+  const cache = new BlockCache(4 << 20)
+  expect(reads(cache, 1_000_000, new CachedFile()).index).toBe(0)
+  expect(cache.figures.capacityBytes).toBeLessThan(3.2 * 2 ** 20)
+  expect(reads(cache, 3600, null).data).toBeLessThan(0.01)
+  expect(cache.index.bytes).toBeLessThan(2.5 * 2 ** 20)
+})
+
+test("a block that only the read which brought it has asked for is not kept for a second round", () => {
+  const cache = new BlockCache(CAPACITY)
+  const file = new CachedFile<TestBlock>()
+  for (let index = 0; index < 300; index++) {
+    put(cache, file, index, textOf(index))
+    cache.get(file, index)
+  }
+  expect(Array.from({ length: 30 }, (_, index) => cache.get(file, index)).filter((block) => block !== null)).toEqual([])
 })

@@ -1,6 +1,6 @@
 // Blocks of SSTables in memory, up to a number of bytes. They lie one behind the other in slabs; when the slabs are full
 // the oldest is emptied: of its blocks those that were used since they came (at most half a slab of them) move to the
-// new slab, the others are let go. A file knows which of its blocks are here.
+// new slab, the others are let go. A file knows which of its blocks are here. How many bytes a cache has may change (cache-budget.ts).
 //
 // Reading a block into the cache allocates nothing but one small object: the reader asks `reserve` for room, writes the
 // bytes there, and says `put`. With an array buffer for every block the collector had as much to do as the
@@ -12,6 +12,7 @@
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { BlockTable } from "./block-table.ts"
+import { CacheBudget, CacheShare } from "./cache-budget.ts"
 
 /** Bytes in a slab, and what they mean. */
 export interface CachedBlock {
@@ -19,7 +20,7 @@ export interface CachedBlock {
   /** Where the block begins in `bytes`, and its size. */
   readonly start: number
   readonly size: number
-  /** The cache's: asked for since it came to where it is. */
+  /** The cache's: asked for since its slab was filled. Before that it is mostly the read which brought it that asks. */
   isUsed: boolean
   /** The same block elsewhere, and not used. */
   movedTo(bytes: Buffer, start: number): CachedBlock
@@ -71,6 +72,8 @@ const SMALLEST_INDEX_CACHE_BYTES = 1 << 20
 /** Rows of 200 bytes need twice as many bytes of index as of filter, but a read looks at the filter of every SSTable and at one index. */
 const INDEX_SHARE = 2
 const FILTER_SHARE = 2
+/** Data blocks that are seldom read twice leave their room to those two, but for this share: enough to notice when that changes. */
+const LEAST_DATA_SHARE = 8
 
 /** For people: blocks found among those asked for since the start. */
 export interface CacheFigures {
@@ -83,13 +86,16 @@ export interface CacheFigures {
 
 class Slab {
   readonly bytes: Buffer
+  /** By the time of the budget. */
+  readonly begunAt: number
   filled = 0
   /** Of each block that was put here. */
   readonly files: CachedFile[] = []
   readonly indexes: number[] = []
 
-  constructor(bytes: Buffer) {
+  constructor(bytes: Buffer, begunAt: number) {
     this.bytes = bytes
+    this.begunAt = begunAt
   }
 
   /** REQUIRES: the block lies at `filled`. */
@@ -110,7 +116,8 @@ class Slab {
 export class BlockCache {
   /** See ReadAhead. */
   readonly spareWindows: Buffer[] = []
-  readonly #capacityBytes: number
+  readonly #budget: CacheBudget
+  readonly #share: CacheShare
   readonly #slabBytes: number
   readonly #mostFree: number
   readonly #clock: Clock | null
@@ -123,10 +130,13 @@ export class BlockCache {
   #entries = 0
   #hits = 0
   #misses = 0
-  #slab = new Slab(Buffer.alloc(0))
+  #slab = new Slab(Buffer.alloc(0), 0)
 
-  constructor(capacityBytes: number, clock: Clock | null = null) {
-    this.#capacityBytes = capacityBytes
+  /** `budget`: only for the caches that one of data blocks has beside it. */
+  constructor(capacityBytes: number, clock: Clock | null = null, budget: CacheBudget | null = null) {
+    const leastBytes = budget === null ? Math.max(capacityBytes / LEAST_DATA_SHARE, SMALLEST_INDEX_CACHE_BYTES) : capacityBytes
+    this.#budget = budget ?? new CacheBudget()
+    this.#share = this.#budget.add(new CacheShare({ firstBytes: capacityBytes, leastBytes, mostBytes: budget === null ? capacityBytes : Infinity }, () => this.#shrink()))
     this.#slabBytes = Math.min(Math.max(Math.floor(capacityBytes / SLABS), SMALLEST_SLAB_BYTES), LARGEST_SLAB_BYTES)
     this.#mostFree = Math.max(Math.floor(FREE_BYTES / this.#slabBytes), FREE_SLABS)
     this.#clock = clock
@@ -137,7 +147,7 @@ export class BlockCache {
     return this.#bytes
   }
   get figures(): CacheFigures {
-    return { capacityBytes: this.#capacityBytes, bytes: this.#bytes, entries: this.#entries, hits: this.#hits, requests: this.#hits + this.#misses }
+    return { capacityBytes: this.#share.capacityBytes, bytes: this.#bytes, entries: this.#entries, hits: this.#hits, requests: this.#hits + this.#misses }
   }
   /** A cache of its own for the index blocks of the same files: many blocks that are read once must not push them out. */
   get index(): BlockCache {
@@ -151,7 +161,7 @@ export class BlockCache {
   #filters: BlockCache | null = null
 
   #sibling(share: number): BlockCache {
-    return new BlockCache(Math.max(Math.floor(this.#capacityBytes / share), SMALLEST_INDEX_CACHE_BYTES), this.#clock)
+    return new BlockCache(Math.max(Math.floor(this.#share.limits.firstBytes / share), SMALLEST_INDEX_CACHE_BYTES), this.#clock, this.#budget)
   }
 
   /** Room for stored bytes on their way into the cache, valid until the next call. */
@@ -174,7 +184,15 @@ export class BlockCache {
       this.#misses++
       return null
     }
-    block.isUsed = true
+    if (block.bytes !== this.#slab.bytes) block.isUsed = true
+    this.#hits++
+    return block
+  }
+
+  /** As `get`, but it does not wait for the block's memory: the caller sets `isUsed`. One that is not here is not counted. */
+  peek<Block extends CachedBlock>(file: CachedFile<Block>, index: number): Block | null {
+    const block = file.get(index)
+    if (block === undefined) return null
     this.#hits++
     return block
   }
@@ -206,24 +224,54 @@ export class BlockCache {
       if (!isInUse) this.#empty(slab)
       return isInUse
     })
-    if (this.#slabs.at(-1) !== this.#slab) this.#slab = new Slab(Buffer.alloc(0))
+    if (this.#slabs.at(-1) !== this.#slab) this.#slab = new Slab(Buffer.alloc(0), 0)
   }
 
   #nextSlab(size: number): void {
     // The first slabs are small, each as large as all before: most jobs, and small nodes, need a few blocks only.
     const bytes = Math.max(size, Math.min(this.#slabBytes, Math.max(this.#bytes, SMALLEST_SLAB_BYTES)))
+    if (this.#bytes + bytes > this.#share.capacityBytes) this.#budget.claim(this.#share, this.#slabBytes)
     const emptied: Slab[] = []
-    while (this.#slabs.length > 0 && this.#bytes + bytes > this.#capacityBytes) {
-      const oldest = this.#slabs.shift() as Slab
-      this.#empty(oldest)
-      emptied.push(oldest)
-    }
-    const next = new Slab(bytes === this.#slabBytes ? (this.#free.pop() ?? Buffer.allocUnsafeSlow(bytes)) : Buffer.allocUnsafeSlow(bytes))
+    while (this.#slabs.length > 0 && this.#bytes + bytes > this.#share.capacityBytes) emptied.push(this.#emptyOldest())
+    const memory = (bytes === this.#slabBytes ? this.#free.pop() : undefined) ?? Buffer.allocUnsafeSlow(bytes)
+    const next = new Slab(memory, this.#budget.loadedBytes)
+    this.#budget.loadedBytes += bytes
     this.#slabs.push(next)
     this.#bytes += bytes
     this.#slab = next
     const room = Math.min(this.#slabBytes >>> 1, bytes - size)
-    for (const slab of emptied) this.#entries -= moveUsed(slab, next, room)
+    for (const slab of emptied) this.#moveUsed(slab, room)
+  }
+
+  #shrink(): void {
+    while (this.#slabs.length > 1 && this.#bytes > this.#share.capacityBytes) this.#moveUsed(this.#emptyOldest(), this.#slab.bytes.length)
+  }
+
+  /** Copies blocks that were used to the slab that is being filled, until `room` of it is taken; the others are gone. */
+  #moveUsed(from: Slab, room: number): void {
+    const to = this.#slab
+    let used = 0
+    for (let entry = 0; entry < from.files.length; entry++) {
+      const block = from.block(entry)
+      if (block === null) continue
+      const file = from.files[entry] as CachedFile
+      const index = from.indexes[entry] as number
+      if (block.isUsed) used++
+      if (!block.isUsed || to.filled + block.size > room) {
+        file.delete(index)
+        this.#entries--
+        continue
+      }
+      block.bytes.copy(to.bytes, to.filled, block.start, block.start + block.size)
+      to.add(file, index, block.movedTo(to.bytes, to.filled))
+    }
+    this.#share.emptied(used, from.bytes.length, from.begunAt)
+  }
+
+  #emptyOldest(): Slab {
+    const oldest = this.#slabs.shift() as Slab
+    this.#empty(oldest)
+    return oldest
   }
 
   #empty(slab: Slab): void {
@@ -237,23 +285,4 @@ export class BlockCache {
     this.#free.push(...this.#resting)
     this.#resting = []
   }
-}
-
-/** Copies blocks that were used to the new slab, until `room` of it is taken; the others are gone: returns how many. */
-function moveUsed(from: Slab, to: Slab, room: number): number {
-  let gone = 0
-  for (let entry = 0; entry < from.files.length; entry++) {
-    const block = from.block(entry)
-    if (block === null) continue
-    const file = from.files[entry] as CachedFile
-    const index = from.indexes[entry] as number
-    if (!block.isUsed || to.filled + block.size > room) {
-      file.delete(index)
-      gone++
-      continue
-    }
-    block.bytes.copy(to.bytes, to.filled, block.start, block.start + block.size)
-    to.add(file, index, block.movedTo(to.bytes, to.filled))
-  }
-  return gone
 }

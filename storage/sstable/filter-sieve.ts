@@ -1,7 +1,7 @@
 // Asks the filters of a table's SSTables together. One after the other each would wait for memory twice, for its block and for its
 // bits. Here each of these steps is a short loop of its own without a branch on what it loads, so that the waits overlap: 15 filters
-// of 55 MB take 3.4 us, not 5.9.
-import type { BloomFilter } from "./bloom-filter.ts"
+// of 55 MB take 3.6 us, not 6.2.
+import type { FilterBlock } from "./sstable-filter.ts"
 import type { SSTable } from "./sstable.ts"
 
 /** Up to so many gain nothing. */
@@ -11,7 +11,7 @@ const MOST_SSTABLES = 30
 /** They rule out seven of eight tokens that the file does not have. */
 const BITS = 3
 
-const filters = new Array<BloomFilter | null>(MOST_SSTABLES).fill(null)
+const filters = new Array<FilterBlock | null>(MOST_SSTABLES).fill(null)
 const indexes = new Int32Array(MOST_SSTABLES)
 const bits = new Int32Array(BITS * MOST_SSTABLES)
 
@@ -26,11 +26,15 @@ export function sieve(sstables: readonly SSTable[], tokenHigh: number, tokenLow:
     indexes[count++] = index
   }
   let usable = 0
-  for (let place = 0; place < count; place++) usable |= Number((filters[place] as BloomFilter).hashes >= BITS) << (indexes[place] as number)
-  for (let place = 0; place < count; place++) (filters[place] as BloomFilter).locate(tokenHigh, tokenLow, bits, BITS * place)
+  for (let place = 0; place < count; place++) {
+    const filter = filters[place] as FilterBlock
+    filter.isUsed = true
+    usable |= Number(filter.hashes >= BITS) << (indexes[place] as number)
+  }
+  for (let place = 0; place < count; place++) (filters[place] as FilterBlock).locate(tokenHigh, tokenLow, bits, BITS * place)
   let passed = 0
   for (let place = 0; place < count; place++) {
-    const { bytes, bitsAt } = filters[place] as BloomFilter
+    const { bytes, bitsAt } = filters[place] as FilterBlock
     const first = bits[BITS * place] as number
     const second = bits[BITS * place + 1] as number
     const third = bits[BITS * place + 2] as number

@@ -71,13 +71,13 @@ export class FilterDirectory {
 
 export interface FilterSections {
   readonly filterDirectory: FilterDirectory
-  readonly lastFilter: BloomFilter
+  readonly lastFilter: FilterBlock
   readonly statistics: SSTableStatistics
 }
 
 export class SSTableFilter {
   readonly directory: FilterDirectory
-  readonly #last: BloomFilter
+  readonly #last: FilterBlock
   /** The upper halves of the file's first and last token. */
   readonly #firstHigh: number
   readonly #lastHigh: number
@@ -108,11 +108,11 @@ export class SSTableFilter {
     return (block === this.directory.count ? this.#last : this.#load(block)).mayContain(tokenHigh, tokenLow)
   }
 
-  /** The filter that `mayContain` asks. Null: it asks none, or that is not in memory. */
-  inMemory(tokenHigh: number, tokenLow: number): BloomFilter | null {
+  /** The filter that `mayContain` asks. Null: it asks none, or that is not in memory. The caller sets `isUsed`. */
+  inMemory(tokenHigh: number, tokenLow: number): FilterBlock | null {
     if (!this.spans(tokenHigh)) return null
     const block = this.directory.blockOf(tokenHigh, tokenLow)
-    return block === this.directory.count ? this.#last : this.#cache.get(this.#blocks, block)
+    return block === this.directory.count ? this.#last : this.#cache.peek(this.#blocks, block)
   }
 
   /** Reads every filter block. Throws as `mayContain` does. */

@@ -6,9 +6,8 @@ import type { ReadFile } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { DataDirectoryError } from "../directory/errors.ts"
-import { BloomFilter } from "./bloom-filter.ts"
 import { readNowAt } from "./read-at.ts"
-import { FilterDirectory, type FilterSections } from "./sstable-filter.ts"
+import { FilterBlock, FilterDirectory, type FilterSections } from "./sstable-filter.ts"
 import {
   FILE_HEADER_BYTES, FOOTER_BYTES, INDEX_FANOUT, type SSTableStatistics, type Section, checkFileHeader, decodeFooter,
 } from "./sstable-format.ts"
@@ -37,7 +36,8 @@ export function* readSections(file: ReadFile, path: string): Steps<Sections> {
     throw new DataDirectoryError(`${verdict}_format`, message)
   }
   const footer = decodeFooter(readAt(file, Math.max(file.size - FOOTER_BYTES, 0), FOOTER_BYTES), file.size)
-  const lastFilter = new BloomFilter(yield* readSection(file, footer.filter, "filter"))
+  const filter = yield* readSection(file, footer.filter, "filter")
+  const lastFilter = new FilterBlock(filter, 0, filter.length)
   const statistics = JSON.parse((yield* readSection(file, footer.statistics, "statistics")).toString()) as SSTableStatistics
   const summary = yield* readSummary(file, footer.summary, footer.blocks)
   const dictionary = yield* readSection(file, footer.dictionary, "dictionary")
