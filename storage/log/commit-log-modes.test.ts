@@ -385,3 +385,21 @@ test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)("a
   machine.disk.corrupt(path, end)
   expect(await rowCount(await machine.open())).toBe(2)
 })
+
+test("urgent waiters do not make a disk that fails be asked more often", async () => {
+  const machine = new Machine()
+  const store = await machine.open({ commitFailurePolicy: "ignore" })
+  let syncs = 0
+  machine.disk.onOperation = ({ kind, path }) => {
+    if (kind !== "sync" || !path.startsWith(LOG)) return
+    syncs++
+    throw new DiskError("EIO", path, kind)
+  }
+  for (let number = 0; number < 400; number++) {
+    put(store, simplePut("k", number, 1, "v"))
+    store.onDurable(store.lastPosition(), () => expect.fail("nothing is durable"), "urgent")
+    await machine.pass(0.25)
+  }
+  expect(syncs).toBeGreaterThan(10)
+  expect(syncs).toBeLessThanOrEqual(50)
+})

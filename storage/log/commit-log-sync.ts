@@ -64,6 +64,8 @@ export class LogSync {
   #timer: Timer | null = null
   #failure: CommitLogError | null = null
   #isClosed = false
+  /** The last sync. The next writes a whole segment again, and so nobody hurries it. */
+  #hasFailed = false
 
   constructor(disk: Disk, clock: Clock, directory: string, durable: LogPosition, options: LogSyncOptions, log: SyncedLog) {
     this.#disk = disk
@@ -114,12 +116,13 @@ export class LogSync {
 
   close(): void {
     this.#isClosed = true
+    if (this.#pauseTimer !== null) this.#clock.cancel(this.#pauseTimer)
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
   }
 
   #set(isUrgent: boolean): void {
     if (this.#isSyncing || this.#failure !== null) return
-    const pauseMs = isUrgent ? this.#options.urgentPauseMs : this.#options.pauseMs
+    const pauseMs = isUrgent && !this.#hasFailed ? this.#options.urgentPauseMs : this.#options.pauseMs
     if (this.#setPauseMs !== null && this.#setPauseMs <= pauseMs) return
     if (this.#pauseTimer !== null) this.#clock.cancel(this.#pauseTimer)
     const waitMs = this.#lastMs + pauseMs - this.#clock.monotonicMs()
@@ -130,10 +133,12 @@ export class LogSync {
   }
 
   #start(): void {
+    const isOff = this.#isClosed || this.#isSyncing || this.#failure !== null
+    // While this sync is still set: else the write would set another.
+    if (!isOff) this.#log.writeOutQuietly()
     this.#setPauseMs = null
     this.#pauseTimer = null
-    if (this.#isClosed || this.#isSyncing || this.#failure !== null) return
-    this.#log.writeOutQuietly()
+    if (isOff) return
     const segments = this.#log.unsynced()
     try {
       for (const segment of segments) if (segment.isSuspect) writeAgain(this.#disk, segment)
@@ -184,6 +189,7 @@ export class LogSync {
   #synced(segments: readonly Segment[]): void {
     this.#isSyncing = false
     this.#lastMs = this.#clock.monotonicMs()
+    this.#hasFailed = false
     const last = segments.at(-1)
     if (last !== undefined) this.durable = { segment: last.id, offset: last.syncedBytes }
     this.#log.synced()
@@ -201,6 +207,7 @@ export class LogSync {
   }
 
   #failed(error: Error): void {
+    this.#hasFailed = true
     // What was read back is not what was written: nothing can mend that.
     if (!this.#options.ignoreFailures || error instanceof CorruptFileError) {
       this.#log.syncFailed(error, true)
