@@ -12,7 +12,7 @@
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { BlockTable } from "./block-table.ts"
-import { CacheBudget, CacheShare } from "./cache-budget.ts"
+import { CacheBudget, CacheShare, type SharingCache } from "./cache-budget.ts"
 
 /** Bytes in a slab, and what they mean. */
 export interface CachedBlock {
@@ -72,7 +72,7 @@ const SMALLEST_INDEX_CACHE_BYTES = 1 << 20
 /** Rows of 200 bytes need twice as many bytes of index as of filter, but a read looks at the filter of every SSTable and at one index. */
 const INDEX_SHARE = 2
 const FILTER_SHARE = 2
-/** Data blocks that are seldom read twice leave their room to those two, but for this share: enough to notice when that changes. */
+/** Data blocks that are seldom read twice leave their room to those two, but for this share. */
 const LEAST_DATA_SHARE = 8
 
 /** For people: blocks found among those asked for since the start. */
@@ -113,7 +113,7 @@ class Slab {
   }
 }
 
-export class BlockCache {
+export class BlockCache implements SharingCache {
   /** See ReadAhead. */
   readonly spareWindows: Buffer[] = []
   readonly #budget: CacheBudget
@@ -136,7 +136,7 @@ export class BlockCache {
   constructor(capacityBytes: number, clock: Clock | null = null, budget: CacheBudget | null = null) {
     const leastBytes = budget === null ? Math.max(capacityBytes / LEAST_DATA_SHARE, SMALLEST_INDEX_CACHE_BYTES) : capacityBytes
     this.#budget = budget ?? new CacheBudget()
-    this.#share = this.#budget.add(new CacheShare({ firstBytes: capacityBytes, leastBytes, mostBytes: budget === null ? capacityBytes : Infinity }, () => this.#shrink()))
+    this.#share = this.#budget.add(new CacheShare({ firstBytes: capacityBytes, leastBytes, mostBytes: budget === null ? capacityBytes : Infinity }, this))
     this.#slabBytes = Math.min(Math.max(Math.floor(capacityBytes / SLABS), SMALLEST_SLAB_BYTES), LARGEST_SLAB_BYTES)
     this.#mostFree = Math.max(Math.floor(FREE_BYTES / this.#slabBytes), FREE_SLABS)
     this.#clock = clock
@@ -227,12 +227,25 @@ export class BlockCache {
     if (this.#slabs.at(-1) !== this.#slab) this.#slab = new Slab(Buffer.alloc(0), 0)
   }
 
+  /** For the budget. These slabs are left to the collector: another cache has their room. */
+  shrink(): void {
+    while (this.#slabs.length > 1 && this.#bytes > this.#share.capacityBytes) {
+      const oldest = this.#slabs.shift() as Slab
+      this.#bytes -= oldest.bytes.length
+      this.#moveUsed(oldest, this.#slab.bytes.length)
+    }
+  }
+
   #nextSlab(size: number): void {
     // The first slabs are small, each as large as all before: most jobs, and small nodes, need a few blocks only.
     const bytes = Math.max(size, Math.min(this.#slabBytes, Math.max(this.#bytes, SMALLEST_SLAB_BYTES)))
     if (this.#bytes + bytes > this.#share.capacityBytes) this.#budget.claim(this.#share, this.#slabBytes)
     const emptied: Slab[] = []
-    while (this.#slabs.length > 0 && this.#bytes + bytes > this.#share.capacityBytes) emptied.push(this.#emptyOldest())
+    while (this.#slabs.length > 0 && this.#bytes + bytes > this.#share.capacityBytes) {
+      const oldest = this.#slabs.shift() as Slab
+      this.#empty(oldest)
+      emptied.push(oldest)
+    }
     const memory = (bytes === this.#slabBytes ? this.#free.pop() : undefined) ?? Buffer.allocUnsafeSlow(bytes)
     const next = new Slab(memory, this.#budget.loadedBytes)
     this.#budget.loadedBytes += bytes
@@ -241,10 +254,6 @@ export class BlockCache {
     this.#slab = next
     const room = Math.min(this.#slabBytes >>> 1, bytes - size)
     for (const slab of emptied) this.#moveUsed(slab, room)
-  }
-
-  #shrink(): void {
-    while (this.#slabs.length > 1 && this.#bytes > this.#share.capacityBytes) this.#moveUsed(this.#emptyOldest(), this.#slab.bytes.length)
   }
 
   /** Copies blocks that were used to the slab that is being filled, until `room` of it is taken; the others are gone. */
@@ -265,13 +274,7 @@ export class BlockCache {
       block.bytes.copy(to.bytes, to.filled, block.start, block.start + block.size)
       to.add(file, index, block.movedTo(to.bytes, to.filled))
     }
-    this.#share.emptied(used, from.bytes.length, from.begunAt)
-  }
-
-  #emptyOldest(): Slab {
-    const oldest = this.#slabs.shift() as Slab
-    this.#empty(oldest)
-    return oldest
+    this.#share.emptied(used, from.files.length, from.bytes.length, from.begunAt)
   }
 
   #empty(slab: Slab): void {

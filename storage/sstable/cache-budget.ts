@@ -5,6 +5,8 @@
 
 /** Room changes hands when it is worth so many times as much: else it would go back and forth. */
 const MARGIN = 2
+/** This share of a slab's blocks is counted as used on top: a scan that is repeated shows its worth only once all of it fits. */
+const BENEFIT_OF_DOUBT = 1 / 128
 
 export interface ShareLimits {
   readonly firstBytes: number
@@ -12,26 +14,31 @@ export interface ShareLimits {
   readonly mostBytes: number
 }
 
+export interface SharingCache {
+  readonly bytes: number
+  /** Makes it fit into a capacity that has become smaller. */
+  shrink(): void
+}
+
 export class CacheShare {
   capacityBytes: number
   readonly limits: ShareLimits
-  /** Makes the cache fit into a capacity that has become smaller. */
-  readonly shrink: () => void
+  readonly cache: SharingCache
   #usedPerByte = 0
   #since = 0
 
-  constructor(limits: ShareLimits, shrink: () => void) {
+  constructor(limits: ShareLimits, cache: SharingCache) {
     this.capacityBytes = limits.firstBytes
     this.limits = limits
-    this.shrink = shrink
+    this.cache = cache
   }
 
-  /** Of a slab of `bytes` that was begun at the time `since`, `used` blocks were used again. */
-  emptied(used: number, bytes: number, since: number): void {
-    this.#usedPerByte = used / bytes
+  /** Of a slab of `bytes` that was begun at the time `since`, `used` of its `blocks` were used again. */
+  emptied(used: number, blocks: number, bytes: number, since: number): void {
+    this.#usedPerByte = (used + blocks * BENEFIT_OF_DOUBT) / bytes
     this.#since = since
   }
-  /** It fades while the cache empties nothing, as when its files are gone. */
+  /** It fades while the cache empties nothing, as when its files are no longer read. */
   worth(now: number): number {
     return this.#usedPerByte / (now - this.#since + 1)
   }
@@ -53,14 +60,14 @@ export class CacheBudget {
     let giver: CacheShare | null = null
     let lowest = share.worth(this.loadedBytes) / MARGIN
     for (const other of this.#shares) {
-      const worth = other.worth(this.loadedBytes)
-      if (worth >= lowest || other.capacityBytes - bytes < other.limits.leastBytes) continue
+      const worth = other.cache.bytes + bytes <= other.capacityBytes ? 0 : other.worth(this.loadedBytes)
+      if (other === share || worth >= lowest || other.capacityBytes - bytes < other.limits.leastBytes) continue
       giver = other
       lowest = worth
     }
     if (giver === null) return
     share.capacityBytes += bytes
     giver.capacityBytes -= bytes
-    giver.shrink()
+    giver.cache.shrink()
   }
 }
