@@ -65,7 +65,7 @@ export class BloomFilter {
     return true
   }
 
-  /** Puts the numbers of the token's first three bits, counted from `bitsAt`, at `into[at]` and behind. REQUIRES: three hashes or more. */
+  /** Puts the numbers of the token's first three bits, counted from `bitsAt`, at `into[at]` and behind. With fewer hashes they mean nothing. */
   locate(tokenHigh: number, tokenLow: number, into: Int32Array, at: number): void {
     const step = stepOf(tokenHigh, tokenLow)
     into[at] = this.#bitOf(tokenLow)
