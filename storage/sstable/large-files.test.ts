@@ -43,7 +43,8 @@ test("a filter in blocks misses nothing and errs as often as it was told", () =>
 })
 
 test("filters that are larger than their cache stay within it", () => {
-  const cache = new BlockCache(2 << 20)
+  // So small that data blocks have no room to leave them.
+  const cache = new BlockCache(1 << 20)
   const sstables = Array.from({ length: 120 }, () => open(cache))
   expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
   for (const { filter } of [...sstables, ...sstables]) expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
