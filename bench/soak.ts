@@ -60,7 +60,7 @@ async function fill({ target, pid }: ServerProcess, keys: number): Promise<void>
   await untilIdle(pid, LONGEST_SETTLING_MS)
 }
 
-/** Memory and backlog are the highest that were seen. The client's work is always the same: its CPU time shows how fast the host was. */
+/** Memory and backlog are the highest that were seen. The client's work hardly changes: its CPU time shows roughly how fast the host was. */
 async function runPeriod(server: ServerProcess, period: number, keys: number, seconds: number) {
   const write = writeRow(keys)
   const statements = { ...write, inTurnWith: [write, write, readRow(keys)] }

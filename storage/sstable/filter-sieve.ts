@@ -4,7 +4,7 @@
 import type { FilterBlock } from "./sstable-filter.ts"
 import type { SSTable } from "./sstable.ts"
 
-/** Up to so many gain nothing. */
+/** Up to so many have few waits to share, and are asked one after the other. */
 const FEW_SSTABLES = 3
 /** Bits of a small integer. */
 const MOST_SSTABLES = 30

@@ -42,13 +42,12 @@ test("a filter in blocks misses nothing and errs as often as it was told", () =>
   expect(filter.residentBytes).toBeLessThan(filter.storedBytes / 4)
 })
 
-test("filters that are larger than their cache stay within it", () => {
-  // So small that data blocks have no room to leave them.
-  const cache = new BlockCache(1 << 20)
+test.each([[1, 0], [2, 1]])("filters that are larger than their cache stay within it and what data blocks leave: of %i MiB, %i", (dataMiB, leftMiB) => {
+  const cache = new BlockCache(dataMiB << 20)
   const sstables = Array.from({ length: 120 }, () => open(cache))
   expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
   for (const { filter } of [...sstables, ...sstables]) expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
-  expect(cache.filters.bytes).toBe(1 << 20)
+  expect([cache.filters.bytes, cache.figures.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
   for (const sstable of sstables) sstable.retire()
   expect(cache.filters.bytes).toBe(0)
 })
