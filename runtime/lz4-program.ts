@@ -10,16 +10,17 @@
 // source says, nothing outside [target, targetEnd + SLACK) is written, and the result says that the block is damaged.
 import {
   type Code, type Label, type Locals, type WasmFunction, above, add, and, atLeast, below, block, branch, branchIf, constant, copy16, copy8,
-  different, equal, equalBytes8, fill, isZero, load16, load32, load8, loop, multiply, or, returned, shiftLeft, shiftRight, store16, store32, store8,
+  different, equal, equalBytes8, fill, hashBytes, isZero, load16, load32, load8, loop, or, returned, shiftLeft, shiftRight, store16, store32, store8,
   subtract, wasmFunction, wasmModule, when,
 } from "./wasm-assembler.ts"
 
 /** Bytes behind source and target that are read and written. */
 export const SLACK = 32
-/** Positions that the compressor remembers, by a hash of four bytes. */
+/** Positions that the compressor remembers, by a hash of their first bytes. */
 const TABLE_BITS = 12
+/** Shorter matches save next to nothing, and hide longer ones: against four, rows come out up to 12 % smaller, and prose 8 % larger. */
+const HASHED_BYTES = 6
 export const TABLE_BYTES = 4 << TABLE_BITS
-const HASH_PRIME = 0x9e3779b1 | 0
 const DAMAGED = -1
 /** The format's rules for the end of a block: the last 5 bytes are literals, no match begins in the last 12. */
 const LAST_LITERALS = 5
@@ -27,7 +28,7 @@ const LAST_MATCH = 12
 const MAX_OFFSET = 0xffff
 const MIN_MATCH = 4
 /** The search for a match takes larger steps after every so many (as a power of two) fruitless ones. */
-const SKIP_BITS = 6
+const SKIP_BITS = 5
 
 /** Adds the bytes that continue a length of 15 to the local; `damaged` when the source ends. */
 function longLength({ get, set, increase }: Bound<"length" | "at" | "byte" | "sourceEnd">, damaged: Label): Code {
@@ -118,32 +119,34 @@ function copyMatch(local: Bound<"to" | "from" | "end" | "offset">): Code {
   )
 }
 
-type Compressing = Bound<"source" | "start" | "sourceEnd" | "target" | "table" | "at" | "to" | "anchor" | "match" | "word" | "slot" | "length" | "token" | "from" | "end" | "step" | "tries">
+type Compressing = Bound<"source" | "start" | "sourceEnd" | "target" | "last" | "at" | "to" | "anchor" | "match" | "slot" | "length" | "token" | "from" | "end" | "tries">
 
-/** Where a position is remembered. */
-const slotOf = ({ get }: Pick<Bound<"table">, "get">, word: Code): Code => add(get("table"), shiftLeft(shiftRight(multiply(word, constant(HASH_PRIME)), 32 - TABLE_BITS), 2))
+/** Where in the table, which begins the memory, the place is remembered. */
+const slotOf = (place: Code): Code => shiftLeft(hashBytes(place, HASHED_BYTES, TABLE_BITS), 2)
 
-/** Finds a place from `at` on whose four bytes were seen before: sets `at` and `match`; leaves by `none` near the end. */
-function findMatch(local: Compressing, none: Label): Code {
-  const { get, set, increase } = local
+/**
+ * Finds a place from `at` on whose four bytes were seen before: sets `at` and `match`; leaves by `none` behind `last`. It runs once for
+ * each byte that does not compress, so whatever else a match must be is asked only of bytes that are equal.
+ */
+function findMatch({ get, set, increase }: Compressing, none: Label): Code {
   return [
     set("tries", constant(1 << SKIP_BITS)),
-    set("step", constant(1)),
-    loop((again) => [
-      branchIf(none, above(add(get("at"), constant(LAST_MATCH)), get("sourceEnd"))),
-      set("word", load32(get("at"))),
-      set("slot", slotOf(local, get("word"))),
-      set("match", add(get("source"), load32(get("slot")))),
-      store32(get("slot"), subtract(get("at"), get("source"))),
-      when(
-        or(
-          or(above(subtract(get("at"), get("match")), constant(MAX_OFFSET)), different(load32(get("match")), get("word"))),
-          // An empty slot says 0, which is also the first position.
-          equal(get("at"), get("match")),
+    block((found) =>
+      loop((again) => [
+        branchIf(none, above(get("at"), get("last"))),
+        set("slot", slotOf(get("at"))),
+        set("match", load32(get("slot"))),
+        store32(get("slot"), get("at")),
+        when(
+          equal(load32(get("match")), load32(get("at"))),
+          // An empty slot says 0, which lies before the source.
+          when(atLeast(get("match"), get("source")), branchIf(found, below(subtract(get("at"), get("match")), constant(MAX_OFFSET + 1)))),
         ),
-        [increase("at", get("step")), set("step", shiftRight(get("tries"), SKIP_BITS)), increase("tries", constant(1)), branch(again)],
-      ),
-    ]),
+        increase("at", shiftRight(get("tries"), SKIP_BITS)),
+        increase("tries", constant(1)),
+        branch(again),
+      ]),
+    ),
   ]
 }
 
@@ -213,16 +216,16 @@ function writeMatch(local: Compressing): Code {
   ]
 }
 
-/** prime(dictionary, end, table): makes the table that `compress` begins with, in which every second position of the dictionary is remembered. */
-const prime: WasmFunction = wasmFunction("prime", ["source", "end", "table"], ["from"], (locals) => {
+/** prime(dictionary, end): makes the table that `compress` begins with, in which every second position of the dictionary is remembered. */
+const prime: WasmFunction = wasmFunction("prime", ["source", "end"], ["from"], (locals) => {
   const { get, set, increase } = bound(locals)
   return [
-    fill(get("table"), constant(0), constant(TABLE_BYTES)),
+    fill(constant(0), constant(0), constant(TABLE_BYTES)),
     set("from", get("source")),
     block((done) =>
       loop((again) => [
-        branchIf(done, above(add(get("from"), constant(MIN_MATCH)), get("end"))),
-        store32(slotOf({ get }, load32(get("from"))), subtract(get("from"), get("source"))),
+        branchIf(done, above(add(get("from"), constant(HASHED_BYTES)), get("end"))),
+        store32(slotOf(get("from")), get("from")),
         increase("from", constant(2)),
         branch(again),
       ]),
@@ -232,15 +235,16 @@ const prime: WasmFunction = wasmFunction("prime", ["source", "end", "table"], ["
 })
 
 /**
- * compress(dictionary, source, sourceEnd, target, table): bytes written. The dictionary ends where the source begins; in
+ * compress(dictionary, source, sourceEnd, target): bytes written. The dictionary ends where the source begins; in
  * the code below `source` is where it begins. REQUIRES: a table as `prime` makes it; room for the worst case at the target.
  */
 const compress: WasmFunction = wasmFunction(
-  "compress", ["source", "start", "sourceEnd", "target", "table"], ["at", "to", "anchor", "match", "word", "slot", "length", "token", "from", "end", "step", "tries"],
+  "compress", ["source", "start", "sourceEnd", "target"], ["last", "at", "to", "anchor", "match", "slot", "length", "token", "from", "end", "tries"],
   (locals) => {
     const local: Compressing = bound(locals)
     const { get, set } = local
     return [
+      set("last", subtract(get("sourceEnd"), constant(LAST_MATCH))),
       set("at", get("start")),
       set("anchor", get("start")),
       set("to", get("target")),
@@ -259,9 +263,9 @@ const compress: WasmFunction = wasmFunction(
           ),
           writeLiterals(local),
           writeMatch(local),
-          branchIf(rest, above(add(get("at"), constant(LAST_MATCH)), get("sourceEnd"))),
+          branchIf(rest, above(get("at"), get("last"))),
           // What lies just before is worth remembering too.
-          store32(slotOf(local, load32(subtract(get("at"), constant(2)))), subtract(subtract(get("at"), constant(2)), get("source"))),
+          store32(slotOf(subtract(get("at"), constant(2))), subtract(get("at"), constant(2))),
           branch(again),
         ]),
       ),

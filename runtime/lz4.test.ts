@@ -59,6 +59,14 @@ test("lengths around every limit of the format", () => {
   }
 })
 
+test.each([65_535, 65_536])("a match is never further back than the format can say, nor before the first byte: %i", (distance) => {
+  const bytes = Buffer.alloc(distance + 100)
+  // Four zeros are also what an empty slot of the table points at.
+  bytes[4] = 1
+  for (const at of [20, 20 + distance]) bytes.write("the same words twice", at)
+  expect(decompressed(Buffer.from(lz4.compress(bytes)), bytes.length)).toEqual(bytes)
+})
+
 test("a damaged block is refused or gives other bytes, and writes nothing outside its target", () => {
   fc.assert(fc.property(plain, fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 }), fc.nat(), (bytes, changes, cut) => {
     const block = Buffer.from(lz4.compress(bytes))
@@ -123,6 +131,15 @@ test.each([
   ["a match longer than the target", [0x1f, 1, 1, 0, 200, 0x10, 1], 30],
 ] as const)("refused: %s", (_what, block, size) => {
   expect(decompressed(Uint8Array.from(block), size)).toBe(-1)
+})
+
+test("a block is the same whatever was compressed before it", () => {
+  fc.assert(fc.property(plain, plain, plain, (dictionary, earlier, bytes) => {
+    // Begins as the dictionary ends, so that its last positions count.
+    const source = Buffer.concat([dictionary.subarray(-5), bytes.subarray(0, 3), dictionary.subarray(-5), dictionary.subarray(-5), bytes])
+    lz4.compress(earlier, dictionary)
+    expect(Buffer.from(lz4.compress(source, dictionary))).toEqual(Buffer.from(new Lz4().compress(source, dictionary)))
+  }), { numRuns: 100 })
 })
 
 test("a dictionary saves what it holds, and only whoever has it can decompress", () => {

@@ -16,8 +16,8 @@ const SOURCE_AT = 2 * TABLE_BYTES
 interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number }
   decompress(source: number, sourceEnd: number, dictionary: number, target: number, targetEnd: number): number
-  prime(dictionary: number, end: number, table: number): number
-  compress(dictionary: number, source: number, sourceEnd: number, target: number, table: number): number
+  prime(dictionary: number, end: number): number
+  compress(dictionary: number, source: number, sourceEnd: number, target: number): number
 }
 
 /** How large a block of `length` bytes may become. */
@@ -58,12 +58,13 @@ export class Lz4 {
     this.#bytes.set(dictionary, SOURCE_AT)
     this.#bytes.set(source, from)
     if (dictionary !== this.#primedFor) {
-      this.#exports.prime(SOURCE_AT, from, PRIMED_AT)
+      this.#exports.prime(SOURCE_AT, from)
+      this.#bytes.copyWithin(PRIMED_AT, 0, TABLE_BYTES)
       this.#primedFor = dictionary
     }
     // Ten times as fast as remembering the dictionary anew for every block.
     this.#bytes.copyWithin(0, PRIMED_AT, PRIMED_AT + TABLE_BYTES)
-    return this.#bytes.subarray(to, to + this.#exports.compress(SOURCE_AT, from, end, to, 0))
+    return this.#bytes.subarray(to, to + this.#exports.compress(SOURCE_AT, from, end, to))
   }
   #primedFor: Uint8Array | null = null
 

@@ -95,12 +95,16 @@ export function snappyDecompress(bytes: Uint8Array, maxSize: number): Buffer {
   return snappy().uncompress(block, maxSize)
 }
 
-/** One LZ4 block, without any length header. `dictionary`: bytes that whoever decompresses it has too. REQUIRES: none for more than LZ4_MAX_BYTES. */
-export function lz4Compress(bytes: Uint8Array, dictionary?: Uint8Array): Buffer {
-  if (bytes.length <= LZ4_MAX_BYTES) return Buffer.from(lz4().compress(bytes, dictionary))
-  assert(dictionary === undefined, "a dictionary is for small blocks")
+/** One LZ4 block, without any length header. */
+export function lz4Compress(bytes: Uint8Array): Buffer {
+  if (bytes.length <= LZ4_MAX_BYTES) return Buffer.from(lz4().compress(bytes))
   // lz4-napi puts the uncompressed length (4 bytes, little-endian) in front of the block.
   return largeLz4().compressSync(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)).subarray(4)
+}
+
+/** The same with bytes that whoever decompresses it has too. Valid until LZ4 is used again. REQUIRES: at most LZ4_MAX_BYTES. */
+export function lz4CompressWith(bytes: Uint8Array, dictionary: Uint8Array): Uint8Array {
+  return lz4().compress(bytes, dictionary)
 }
 
 /**

@@ -34,12 +34,11 @@ declare const WebAssembly: {
   readonly Instance: new (module: object) => { readonly exports: unknown }
 }
 
-export const constant = (value: number): Code => [0x41, signed(value)]
+export const constant = (value: number): Code => [0x41, signed(BigInt(value))]
 export const returned = (value: Code): Code => [value, 0x0f]
 
 export const add = (a: Code, b: Code): Code => [a, b, 0x6a]
 export const subtract = (a: Code, b: Code): Code => [a, b, 0x6b]
-export const multiply = (a: Code, b: Code): Code => [a, b, 0x6c]
 export const and = (a: Code, b: Code): Code => [a, b, 0x71]
 export const or = (a: Code, b: Code): Code => [a, b, 0x72]
 export const shiftLeft = (a: Code, bits: number): Code => [a, constant(bits), 0x74]
@@ -67,6 +66,10 @@ export const copy8 = (to: Code, from: Code): Code => [to, from, 0x29, 0, 0, 0x37
 export const copy16 = (to: Code, from: Code): Code => [to, from, 0xfd, 0, 0, 0, 0xfd, 11, 0, 0]
 /** How many of the 8 bytes at `a` and `b` are equal before the first that differs; 8 when all are. */
 export const equalBytes8 = (a: Code, b: Code): Code => [a, 0x29, 0, 0, b, 0x29, 0, 0, 0x85, 0x7a, 0xa7, constant(3), 0x76]
+/** A hash of `bits` bits of the first `bytes` of the 8 at the address: the top of their product with an odd number of 64 bits. */
+export const hashBytes = (address: Code, bytes: number, bits: number): Code => [
+  address, 0x29, 0, 0, 0x42, signed(BigInt.asIntN(64, 0x9e3779b97f4a7c15n << BigInt(64 - 8 * bytes))), 0x7e, 0x42, signed(BigInt(64 - bits)), 0x88, 0xa7,
+]
 export const fill = (at: Code, byte: Code, count: Code): Code => [at, byte, count, 0xfc, 11, 0]
 
 /** Two doubles in one value of 128 bits. */
@@ -172,8 +175,7 @@ function text(name: string): number[] {
 function unsigned(value: number): number[] {
   return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)]
 }
-function signed(value: number): number[] {
-  const rest = value >> 7
-  const isLast = (rest === 0 && (value & 0x40) === 0) || (rest === -1 && (value & 0x40) !== 0)
-  return isLast ? [value & 0x7f] : [(value & 0x7f) | 0x80, ...signed(rest)]
+function signed(value: bigint): number[] {
+  const bits = Number(value & 0x7fn)
+  return value >= -0x40n && value < 0x40n ? [bits] : [bits | 0x80, ...signed(value >> 7n)]
 }

@@ -7,7 +7,7 @@
 // and the dictionary, 128.0 without it, 122.8 with blocks of 8 KiB, where a read that misses the block cache takes one and
 // a half times as long, 121.6 with blocks of 16 KiB.
 import {
-  type Buffer, LZ4_MAX_BYTES, crc32, deflate, inflate, lz4Compress, lz4DecompressInto, snappyCompress, snappyDecompress, zstdCompress, zstdDecompress,
+  type Buffer, LZ4_MAX_BYTES, crc32, deflate, inflate, lz4Compress, lz4CompressWith, lz4DecompressInto, snappyCompress, snappyDecompress, zstdCompress, zstdDecompress,
 } from "../../runtime/pure.ts"
 import { CorruptionError, type ByteWriter } from "../../data/bytes.ts"
 import type { BlockCache } from "./block-cache.ts"
@@ -62,7 +62,7 @@ export function compressionOf(options: Readonly<Record<string, string>>): Compre
 export function storeBlock(block: Buffer, extra: number, compression: Compression, dictionary: Buffer | null, out: ByteWriter): number {
   const withDictionary = compression.codec === CODEC.lz4 && dictionary !== null && block.length <= LZ4_MAX_BYTES
   const codec = withDictionary ? CODEC.lz4WithDictionary : compression.codec
-  const compressed = withDictionary ? lz4Compress(block, dictionary) : compress(block, compression.codec, compression.level)
+  const compressed = withDictionary ? lz4CompressWith(block, dictionary) : compress(block, compression.codec, compression.level)
   const isSmaller = compressed.length * compression.minRatio < block.length
   const content = isSmaller ? compressed : block
   const size = STORED_BLOCK_HEADER_BYTES + content.length
@@ -71,7 +71,7 @@ export function storeBlock(block: Buffer, extra: number, compression: Compressio
   bytes.writeUInt32BE(block.length, at + 4)
   bytes.writeUInt32BE(extra, at + 8)
   bytes[at + 8] = isSmaller ? codec : CODEC.none
-  content.copy(bytes, at + STORED_BLOCK_HEADER_BYTES)
+  bytes.set(content, at + STORED_BLOCK_HEADER_BYTES)
   bytes.writeUInt32BE(crc32(bytes.subarray(at + 4, at + size)), at)
   return size
 }
