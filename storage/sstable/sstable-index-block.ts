@@ -9,6 +9,8 @@ import { INDEX_ENTRY_BYTES, INDEX_FLAG } from "./sstable-format.ts"
 
 const COUNT_BYTES = 4
 const OFFSET_BYTES = 4
+/** With 17 partitions in a block a guess by the token is hardly ever further off. */
+const NEAR = 4
 
 export class IndexBlock implements CachedBlock {
   readonly bytes: Buffer
@@ -74,10 +76,16 @@ export class IndexBlock implements CachedBlock {
     return this.bytes.subarray(from, from + readUint16(this.bytes, from - INDEX_ENTRY_BYTES + 6))
   }
 
-  /** How many of the entries from `from` on lie before (token, key), plus `from`. A null key lies before all keys of the token. */
-  lowerBound(from: number, tokenHigh: number, tokenLow: number, key: Buffer | null): number {
-    let low = from
-    let high = this.count
+  /**
+   * How many of the entries lie before (token, key). A null key lies before all keys of the token. The nearer `guess` is to that, the fewer
+   * entries are looked at, each of which is a wait for memory; any integer is allowed.
+   */
+  lowerBound(guess: number, tokenHigh: number, tokenLow: number, key: Buffer | null): number {
+    const { count } = this
+    const below = Math.min(guess - NEAR, count - 1)
+    const above = Math.max(guess + NEAR, 0)
+    let low = below >= 0 && this.compare(below, tokenHigh, tokenLow, key) < 0 ? below + 1 : 0
+    let high = above < count && this.compare(above, tokenHigh, tokenLow, key) >= 0 ? above : count
     while (low < high) {
       const middle = (low + high) >>> 1
       if (this.compare(middle, tokenHigh, tokenLow, key) < 0) low = middle + 1

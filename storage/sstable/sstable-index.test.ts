@@ -77,6 +77,15 @@ test("partitions, their last blocks and every bound are where a walk over all bl
   }
 })
 
+test("a search in an index block finds the same from any guess", () => {
+  const { summary } = index
+  for (const key of SIZES.keys()) {
+    const { high, low } = tokenOf(Buffer.from(key))
+    const before = Array.from({ length: summary.count }, (_, entry) => summary.compare(entry, high, low, Buffer.from(key))).filter((order) => order < 0).length
+    for (let guess = -10; guess < summary.count + 10; guess++) expect(summary.lowerBound(guess, high, low, Buffer.from(key))).toBe(before)
+  }
+})
+
 test("a cold read waits for index blocks and blocks, and then blocks on nothing", async () => {
   for (const [key, slices, isReversed] of [["key 3", [slice(null, null)], false], ["key 107", [slice(6000, 6000), slice(9000, 9002)], false], ["key 207", [slice(null, null)], true]] as const) {
     const fresh = SSTable.open(disk, 2, PATH, new BlockCache(1 << 20, clock), null)

@@ -49,7 +49,7 @@ export class SSTableIndex {
   /** The index block that `startBlock` looks at. */
   indexBlockOf(tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const entry = this.#summaryBound(tokenHigh, tokenLow, key)
-    return this.#startsAt(this.summary, entry, tokenHigh, tokenLow, key) ? entry : Math.max(entry - 1, 0)
+    return this.#summaryStartsAt(entry, tokenHigh, tokenLow, key) ? entry : Math.max(entry - 1, 0)
   }
 
   /**
@@ -58,12 +58,12 @@ export class SSTableIndex {
    */
   startBlock(tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const next = this.#summaryBound(tokenHigh, tokenLow, key)
-    if (this.#startsAt(this.summary, next, tokenHigh, tokenLow, key)) return next * INDEX_FANOUT
+    if (this.#summaryStartsAt(next, tokenHigh, tokenLow, key)) return next * INDEX_FANOUT
     if (next === 0) return 0
     const first = (next - 1) * INDEX_FANOUT
     const block = this.#of(first)
-    // The first entry is the summary's: it lies before.
-    const entry = block.lowerBound(1, tokenHigh, tokenLow, key)
+    // At least 1: the first entry is the summary's, and lies before.
+    const entry = block.lowerBound(this.#guess(next, tokenHigh), tokenHigh, tokenLow, key)
     return this.#startsAt(block, entry, tokenHigh, tokenLow, key) ? first + entry : first + entry - 1
   }
 
@@ -117,6 +117,13 @@ export class SSTableIndex {
     return this.summary.behindBound(firstIndexBlock + 1, lastIndexBlock + 1, prefix, side, table) - 1
   }
 
+  /** Tokens are hashes: where one lies between those of two summary entries, about there it lies in the index block between them. */
+  #guess(next: number, tokenHigh: number): number {
+    if (next === this.summary.count) return 0
+    const from = this.#tokens[2 * next - 2] as number
+    return Math.floor((INDEX_FANOUT * (tokenHigh - from)) / ((this.#tokens[2 * next] as number) - from + 1)) | 0
+  }
+
   /** Summary entries before (token, key). */
   #summaryBound(tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const tokens = this.#tokens
@@ -137,6 +144,11 @@ export class SSTableIndex {
     const entryLow = this.#tokens[entry * 2 + 1] as number
     if (entryLow !== wantedLow) return entryLow < wantedLow ? -1 : 1
     return this.summary.compare(entry, tokenHigh, tokenLow, key)
+  }
+
+  /** The token first: the entry is seldom in the processor's cache. */
+  #summaryStartsAt(entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): boolean {
+    return entry < this.summary.count && this.#tokens[2 * entry] === tokenHigh && this.#startsAt(this.summary, entry, tokenHigh, tokenLow, key)
   }
 
   /** A block that begins exactly with the partition's header is its start. */
