@@ -88,3 +88,13 @@ test("a compaction takes what was dropped from the disk, and leaves what may com
   await rig.restart()
   expect(rig.raw()).toHaveLength(3)
 })
+
+test("also from many small partitions", async () => {
+  const rig = await new StoreRig([tableWith(MANUAL)]).open()
+  for (let key = 0; key < 30; key++) rig.write(mutationOf({ key: `${key}`, rows: [{ clustering: 1, timestamp: 5, cells: [{ column: COLUMN.a, value: "v" }] }] }))
+  await rig.flush()
+  rig.store.setTables([resolveTable(tableAfter([{ column: COLUMN.a, at: 10 }], new Set([COLUMN.a])))])
+  await rig.settle(rig.store.compact(1000))
+  rig.store.setTables([tableWith(MANUAL)])
+  expect(rig.raw()).toEqual([])
+})

@@ -80,3 +80,12 @@ test("a crash at any moment of it leaves what was there, or what is to be there"
   expect([...seen].every((text) => /wrong|right/.test(text) && text.includes("other")), [...seen].join("\n")).toBe(true)
   expect(seen.size).toBe(2)
 })
+
+test("rows are taken out of a file of many small partitions", async () => {
+  const rig = await new StoreRig([TABLE]).open()
+  for (const key of ["k", ...Array.from({ length: 30 }, (_, index) => `other ${index}`)]) rig.write(itemMutation(key, 50, value(1, "x")))
+  await rig.flush()
+  const others = rig.visible(0).filter((line) => line.startsWith("other"))
+  expect(await rig.settle(rig.store.scrub.replace(TABLE.id, [replacement(rig, 1, null)]))).toBe(1)
+  expect(rig.visible(0)).toEqual(others)
+})

@@ -1,19 +1,20 @@
 // Where a compaction's partitions go: one SSTable, or several, cut by size or at the tokens of shards; each partition whole
 // in one of them, and partitions of one token together, so that the outputs' tokens are disjoint.
 //
-// For each partition in token order: `isFull`, and if so `next`; `begin`, or `beginPlain` when one input alone has it and it has
-// rows only, which need no merge (a fifth of the time, and most partitions are such); `rows` until there are no more. At the
-// end `finish`, or `abandon`.
+// For each partition in token order: `isFull`, and if so `next`. Most partitions are in one input alone: a small one may need no more than
+// `copy`, and one with rows only no merge (`beginPlain`). Others `begin`. Then `rows` until there are no more. At the end `finish`, or `abandon`.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { Deletion } from "../../data/row.ts"
-import { encodeRangeTombstone, encodeRow } from "../../data/row-format.ts"
+import { FLAG, encodeRangeTombstone, encodeRow, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { CellFilter } from "../../data/schema.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
 import { EVERY_ROW, type PartitionMerge } from "../merge/partition-merge.ts"
 import type { PartitionSource } from "../merge/partition-source.ts"
 import { removeQuietly, sstablePath } from "../directory/data-directory.ts"
+import { PARTITION_FLAG } from "../sstable/sstable-format.ts"
+import type { SSTableCursor } from "../sstable/sstable-source.ts"
 import { type SSTableSummary, SSTableWriter, type SSTableWriterOptions } from "../sstable/sstable-writer.ts"
 import type { ForgottenRows } from "./forgotten-rows.ts"
 import type { Purger } from "./purger.ts"
@@ -90,6 +91,18 @@ export class CompactionOutput {
     this.#writer = null
     this.#paths.push(sstablePath(this.#spec.directory, number))
     this.#written.push({ number, summary })
+  }
+
+  /** Writes the cursor's partition as it lies in its block, if it has rows only and all stay as they are. False: nothing was done. */
+  copy({ tokenHigh, tokenLow, block: { bytes }, from, to }: SSTableCursor): boolean {
+    if (to < 0 || this.#gone !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG) return false
+    for (let at = from + itemSize(bytes, from); at < to; at += itemSize(bytes, at)) {
+      if ((itemFlags(bytes, at) & (FLAG.static | FLAG.range)) !== 0 || this.#purger?.mayChange(bytes, at) === true) return false
+    }
+    this.#tokenHigh = tokenHigh
+    this.#tokenLow = tokenLow
+    this.#output().copyPartition(tokenHigh, tokenLow, bytes, from, to)
+    return true
   }
 
   /** Starts on what `merge` has opened: its deletion, static row and range tombstones. */
@@ -188,13 +201,18 @@ export class CompactionOutput {
 
   /** The writer, with the partition begun: one of which nothing is left is not. */
   #open(): SSTableWriter {
+    const writer = this.#output()
+    if (!this.#isBegun) {
+      this.#isBegun = true
+      writer.beginPartition(this.#tokenHigh, this.#tokenLow, this.#key as Buffer, this.#deletion)
+    }
+    return writer
+  }
+
+  #output(): SSTableWriter {
     if (this.#writer === null) {
       this.#writer = new SSTableWriter(this.#disk, sstablePath(this.#spec.directory, this.#spec.firstNumber + this.#begun), this.#options)
       this.#begun++
-    }
-    if (!this.#isBegun) {
-      this.#isBegun = true
-      this.#writer.beginPartition(this.#tokenHigh, this.#tokenLow, this.#key as Buffer, this.#deletion)
     }
     return this.#writer
   }

@@ -105,11 +105,15 @@ export class Purger implements PurgeRules {
     return this.deletion(deletion) !== null
   }
 
+  /** False: `row` would keep it, in whatever partition. */
+  mayChange(bytes: Buffer, at: number): boolean {
+    return this.#table.kind === "view" ? this.#mayEntryBeDead(bytes, at) : hasDead(bytes, at, this.#spec.gcBefore)
+  }
+
   /** What becomes of a row: it stays as it is, less is left of it (in `out`), or nothing. */
   row(bytes: Buffer, at: number): "kept" | "changed" | "gone" {
-    const { gcBefore } = this.#spec
+    if (!this.mayChange(bytes, at)) return "kept"
     const isView = this.#table.kind === "view"
-    if (isView ? !this.#mayEntryBeDead(bytes, at) : !hasDead(bytes, at, gcBefore)) return "kept"
     const row = decodeRow(new ByteReader(bytes, at))
     const left = isView ? purgeEntry(this.#table, row, this) : purgeRow(row, this)
     if (left === row) return "kept"

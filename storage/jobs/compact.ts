@@ -86,7 +86,7 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
 }
 
 async function mergeAll(
-  walk: PartitionWalk, table: ReturnType<typeof resolveTable>, output: CompactionOutput, isOwned: ((high: number, low: number) => boolean) | null, pause: () => Promise<void>,
+  walk: PartitionWalk<SSTableCursor>, table: ReturnType<typeof resolveTable>, output: CompactionOutput, isOwned: ((high: number, low: number) => boolean) | null, pause: () => Promise<void>,
 ): Promise<number[]> {
   const merge = new PartitionMerge()
   const merged: number[] = []
@@ -99,18 +99,18 @@ async function mergeAll(
     const sources = walk.sourceCount
     merged[sources - 1] = (merged[sources - 1] ?? 0) + 1
     if (output.isFull(walk.tokenHigh, walk.tokenLow)) await output.next()
-    const only = sources === 1 ? walk.openOnly() : null
-    if (only !== null && only.isPlain) {
-      output.beginPlain(only, walk.tokenHigh, walk.tokenLow, walk.key)
-    } else {
-      walk.open(merge, table, null)
-      output.begin(merge, walk.tokenHigh, walk.tokenLow, walk.key)
-    }
-    let isMore = output.rows(PER_TURN)
-    while (isMore) {
-      await output.drain()
-      await pause()
-      isMore = output.rows(PER_TURN)
+    if (sources > 1 || !output.copy(walk.newest)) {
+      const only = sources === 1 ? walk.newest.open() : null
+      if (only !== null && only.isPlain) {
+        output.beginPlain(only, walk.tokenHigh, walk.tokenLow, walk.key)
+      } else {
+        walk.open(merge, table, null)
+        output.begin(merge, walk.tokenHigh, walk.tokenLow, walk.key)
+      }
+      while (output.rows(PER_TURN)) {
+        await output.drain()
+        await pause()
+      }
     }
     if (count % PER_TURN !== 0) continue
     await output.drain()

@@ -2,8 +2,8 @@
 import type { Disk } from "../../runtime/disk.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
-import type { TableDescriptor } from "../../data/schema.ts"
-import { MemtableSource } from "../memtable/memtable-source.ts"
+import type { TableDescriptor, TableSchema } from "../../data/schema.ts"
+import { type MemtableRows, MemtableSource } from "../memtable/memtable-source.ts"
 import { nextWithToken, partitionKey } from "../memtable/memtable.ts"
 import { type PartitionIndexShards, countSlots, findInSlots, sortedTokens } from "../memtable/partition-index.ts"
 import { PartitionMerge } from "../merge/partition-merge.ts"
@@ -11,6 +11,8 @@ import { RowVector } from "../memtable/row-vector.ts"
 import { SlabArena } from "../memtable/slab.ts"
 import { PartitionOutput, type SSTableJobResult, finishOutput, writerOptions } from "../sstable/sstable-output.ts"
 import { SSTableWriter } from "../sstable/sstable-writer.ts"
+
+const TOUCHED_TOGETHER = 32
 
 export interface FlushSpec {
   readonly table: TableDescriptor
@@ -34,23 +36,11 @@ export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Pro
   const table = resolveTable(spec.table)
   const arena = SlabArena.attach(spec.slabs)
   const memtable = { arena, rows: new RowVector(arena, table.compareClustering), tombstoneRewrites: 0 }
-  const source = new MemtableSource(null)
-  const merge = new PartitionMerge()
   const writer = new SSTableWriter(disk, spec.path, writerOptions(spec.table, spec.partitionLimits))
   const output = new PartitionOutput(writer)
   try {
     for (const shard of spec.shards) {
-      const slots = new Int32Array(shard)
-      const tokens = sortedTokens(slots, countSlots(slots))
-      for (let at = 0; at < tokens.length; at += 2) {
-        const low = tokens[at] as number
-        const high = tokens[at + 1] as number
-        for (let partition = findInSlots(slots, high, low); partition !== 0; partition = nextWithToken(arena, partition)) {
-          merge.open(table, null)
-          merge.add(source.reset(memtable, partition))
-          output.write(merge, high, low >>> 0, partitionKey(arena, partition))
-        }
-      }
+      writeShard(new Int32Array(shard), table, memtable, output)
       await writer.drain()
       signal.throwIfAborted()
     }
@@ -58,5 +48,23 @@ export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Pro
   } catch (error) {
     writer.abandon()
     throw error
+  }
+}
+
+function writeShard(slots: Int32Array, table: TableSchema, memtable: MemtableRows, output: PartitionOutput): void {
+  const { arena } = memtable
+  const source = new MemtableSource(null)
+  const merge = new PartitionMerge()
+  const tokens = sortedTokens(slots, countSlots(slots))
+  const partitions = new Int32Array(tokens.length / 2)
+  for (let index = 0; index < partitions.length; index++) partitions[index] = findInSlots(slots, tokens[2 * index + 1] as number, tokens[2 * index] as number)
+  for (let index = 0; index < partitions.length; index++) {
+    // Partitions lie in the order in which they came, the first row behind each.
+    if (index % TOUCHED_TOGETHER === 0) arena.touch(partitions, index, 1, Math.min(TOUCHED_TOGETHER, partitions.length - index))
+    for (let partition = partitions[index] as number; partition !== 0; partition = nextWithToken(arena, partition)) {
+      merge.open(table, null)
+      merge.add(source.reset(memtable, partition))
+      output.write(merge, tokens[2 * index + 1] as number, (tokens[2 * index] as number) >>> 0, partitionKey(arena, partition))
+    }
   }
 }

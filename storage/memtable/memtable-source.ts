@@ -13,11 +13,9 @@ import { type SlabArena, byteOf, intOf, slabOf } from "./slab.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const NO_RUN = new Int32Array(0)
-/** Rows that are looked at before the first of them is handed out: see #touch. */
+/** Rows that are looked at before the first of them is handed out: see SlabArena.touch. */
 const FIRST_BATCH = 8
 const LARGEST_BATCH = 128
-/** A cache line, in 32-bit integers. */
-const LINE_INTS = 16
 
 /** What reading takes of a memtable: a worker has it over the same slabs. */
 export type MemtableRows = Pick<Memtable, "arena" | "rows" | "tombstoneRewrites">
@@ -140,31 +138,13 @@ export class MemtableSource implements PartitionSource {
     return true
   }
 
-  /**
-   * Looks at the next rows, all of each: in a loop as short as this one the processor waits for many rows at a time, while
-   * their reader would wait for them one by one (80 ns and more: rows written at different times lie far apart). Half of
-   * the time of a slice of 100 rows. Few at first, since few may be wanted.
-   */
+  /** Half of the time of a slice of 100 rows. Few at first, since few may be wanted. */
   #touch(): void {
     const count = Math.min(this.#batch, this.#left)
     this.#ready = count
     if (this.#batch < LARGEST_BATCH) this.#batch *= 4
-    if (count === 1) return
-    const { ints } = this.#arena
-    const run = this.#run
-    let seen = 0
-    for (let at = this.#at, left = count; left > 0; left--, at += this.#step) {
-      const row = run[at] as number
-      const slab = ints[slabOf(row)] as Int32Array
-      const first = intOf(row)
-      seen |= slab[first + ROW.fragments] as number
-      // A row of 200 bytes lies in four lines.
-      if (first + 3 * LINE_INTS < slab.length) seen |= (slab[first + LINE_INTS] as number) | (slab[first + 2 * LINE_INTS] as number) | (slab[first + 3 * LINE_INTS] as number)
-    }
-    this.touched = seen
+    if (count > 1) this.#arena.touch(this.#run, this.#at, this.#step, count)
   }
-  /** Of no use; kept so that the loop above is not optimised away. */
-  touched = 0
 
   #openSlice(index: number): boolean {
     const slice = this.#slices[index]

@@ -15,6 +15,8 @@ const SLAB_SHIFT = 17
 const UNIT_MASK = (1 << SLAB_SHIFT) - 1
 export const SLAB_BYTES = UNIT_BYTES << SLAB_SHIFT
 const FIRST_SLAB_BYTES = SLAB_BYTES / 1024
+/** A cache line, in 32-bit integers. */
+const LINE_INTS = 16
 
 export class SlabArena {
   /** By slab index: the same memory as bytes and as native 32-bit integers. */
@@ -70,6 +72,25 @@ export class SlabArena {
     }
     return address
   }
+
+  /**
+   * Looks at the first four cache lines of `count` records, whose addresses are one `step` after the other from `addresses[from]` on. In a loop as short
+   * as this one the processor waits for many at a time, while their reader would wait for them one by one: 80 ns and more, since records
+   * written at different times lie far apart.
+   */
+  touch(addresses: Int32Array, from: number, step: number, count: number): void {
+    let seen = 0
+    for (let at = from, left = count; left > 0; left--, at += step) {
+      const address = addresses[at] as number
+      const slab = this.ints[slabOf(address)] as Int32Array
+      const first = intOf(address)
+      seen |= slab[first] as number
+      if (first + 3 * LINE_INTS < slab.length) seen |= (slab[first + LINE_INTS] as number) | (slab[first + 2 * LINE_INTS] as number) | (slab[first + 3 * LINE_INTS] as number)
+    }
+    this.touched = seen
+  }
+  /** Of no use; kept so that the loop above is not optimised away. */
+  touched = 0
 
   /** Gives all memory back; whoever still reads then finds no slab at all. REQUIRES: as MemorySpace.give. */
   release(): void {

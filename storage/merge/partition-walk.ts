@@ -1,25 +1,22 @@
 // Walks the partitions of several memtables and SSTables in token order, each partition once: what a range read and a
 // compaction do.
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { PartitionMerge } from "./partition-merge.ts"
-import type { PartitionCursor, PartitionSource } from "./partition-source.ts"
+import type { PartitionCursor } from "./partition-source.ts"
 
-const NO_BYTES = Buffer.alloc(0)
-
-export class PartitionWalk {
+export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
   tokenHigh = 0
   tokenLow = 0
-  key: Buffer = NO_BYTES
   /** Newest first. */
-  readonly #cursors: readonly PartitionCursor[]
+  readonly #cursors: readonly Cursor[]
   /** Those that have partitions left, newest first. */
-  #open: PartitionCursor[] = []
+  #open: Cursor[] = []
   /** The first `#count` have the current partition. It never shrinks: an array that is emptied gives its memory up. */
-  readonly #current: PartitionCursor[] = []
+  readonly #current: Cursor[] = []
   #count = 0
 
-  constructor(cursors: readonly PartitionCursor[]) {
+  constructor(cursors: readonly Cursor[]) {
     this.#cursors = cursors
   }
 
@@ -37,7 +34,7 @@ export class PartitionWalk {
     const open = this.#open
     const current = this.#current
     for (let index = 0; index < this.#count; index++) {
-      const cursor = current[index] as PartitionCursor
+      const cursor = current[index] as Cursor
       if (!cursor.next()) open.splice(open.indexOf(cursor), 1)
     }
     this.#count = 0
@@ -45,7 +42,7 @@ export class PartitionWalk {
     if (first === undefined) return false
     current[this.#count++] = first
     for (let index = 1; index < open.length; index++) {
-      const cursor = open[index] as PartitionCursor
+      const cursor = open[index] as Cursor
       const order = comparePartitions(cursor, first)
       if (order > 0) continue
       if (order < 0) {
@@ -56,7 +53,6 @@ export class PartitionWalk {
     }
     this.tokenHigh = first.tokenHigh
     this.tokenLow = first.tokenLow
-    this.key = first.key
     return true
   }
 
@@ -65,16 +61,19 @@ export class PartitionWalk {
     return this.#count
   }
 
-  /** The source of a partition that one place alone has. REQUIRES: sourceCount is 1. */
-  openOnly(): PartitionSource {
-    return (this.#current[0] as PartitionCursor).open()
+  /** The newest of those. */
+  get newest(): Cursor {
+    return this.#current[0] as Cursor
+  }
+  get key(): Buffer {
+    return this.newest.key
   }
 
   /** Opens the current partition's sources in `merge`; `hidden` is that of PartitionMerge.open. */
   open(merge: PartitionMerge, table: TableSchema, hidden?: null): void {
     merge.open(table, hidden)
     const current = this.#current
-    for (let index = 0; index < this.#count; index++) merge.add((current[index] as PartitionCursor).open())
+    for (let index = 0; index < this.#count; index++) merge.add((current[index] as Cursor).open())
   }
 
   close(): void {

@@ -1,33 +1,37 @@
 // Notices partitions that are above an operator's limits while one SSTable is written.
+import type { ByteWriter } from "../../data/bytes.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 
 /** For each measure. With a limit that is set too low, every partition is above it. */
 const MOST_KEPT = 10
-const MEASURES = ["size", "tombstones"] as const
 
 export class LargePartitions {
   readonly #limits: PartitionMeasures
   /** The largest first. */
   readonly #kept: Record<keyof PartitionMeasures, LargePartition[]> = { size: [], tombstones: [] }
-  #before: PartitionMeasures = { size: 0, tombstones: 0 }
+  #sizeBefore = 0
+  #tombstonesBefore = 0
 
   constructor(limits: PartitionMeasures) {
     this.#limits = limits
   }
 
-  /** `totals`: of the file up to the end of this partition. The key is copied. */
-  endPartition(key: Uint8Array, totals: PartitionMeasures): void {
-    for (const measure of MEASURES) {
-      const value = totals[measure] - this.#before[measure]
-      const kept = this.#kept[measure]
-      if (value <= (kept[MOST_KEPT - 1]?.value ?? this.#limits[measure])) continue
-      kept.push({ key: Uint8Array.from(key), measure, value })
-      kept.sort((a, b) => b.value - a.value).splice(MOST_KEPT)
-    }
-    this.#before = totals
+  /** `size` and `tombstones`: of the file up to the end of this partition. */
+  endPartition(key: ByteWriter, size: number, tombstones: number): void {
+    if (size - this.#sizeBefore > this.#limits.size) this.#keep(key, "size", size - this.#sizeBefore)
+    if (tombstones - this.#tombstonesBefore > this.#limits.tombstones) this.#keep(key, "tombstones", tombstones - this.#tombstonesBefore)
+    this.#sizeBefore = size
+    this.#tombstonesBefore = tombstones
   }
 
   get found(): readonly LargePartition[] {
     return Object.values(this.#kept).flat()
+  }
+
+  #keep(key: ByteWriter, measure: keyof PartitionMeasures, value: number): void {
+    const kept = this.#kept[measure]
+    if (value <= (kept[MOST_KEPT - 1]?.value ?? -1)) return
+    kept.push({ key: Uint8Array.from(key.view()), measure, value })
+    kept.sort((a, b) => b.value - a.value).splice(MOST_KEPT)
   }
 }

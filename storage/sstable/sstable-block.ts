@@ -6,7 +6,7 @@
 // take compressed, and making them costs 0.2 us a block. Tokens are not stored either: they are the keys' hashes, and a
 // search computes the few that it looks at.
 import type { Buffer } from "../../runtime/pure.ts"
-import { CorruptionError, readUint16, readUint32 } from "../../data/bytes.ts"
+import { CorruptionError, readUint16, readUint32, writeUint16 } from "../../data/bytes.ts"
 import { murmur3Token, tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
 import { FLAG } from "../../data/row-format.ts"
 import type { CachedBlock } from "./block-cache.ts"
@@ -51,11 +51,6 @@ export function makeTables(bytes: Buffer, start: number, size: number, extra: nu
   if (at !== entriesEnd || partitionTo !== partitionsEnd) throw new CorruptionError(`expected ${entries} entries and ${partitions} partitions`, offset)
   writeUint16(bytes, partitionsEnd, entries)
   writeUint16(bytes, partitionsEnd + 2, partitions)
-}
-
-function writeUint16(bytes: Buffer, at: number, value: number): void {
-  bytes[at] = value >>> 8
-  bytes[at + 1] = value & 0xff
 }
 
 export class SSTableBlock implements CachedBlock {
@@ -118,14 +113,17 @@ export class SSTableBlock implements CachedBlock {
     return low
   }
 
-  comparePartition(entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): number {
+  /** Leaves the token of the partition header's key where murmur3Token does. */
+  hashKey(entry: number): void {
     const at = this.at(entry)
-    const from = keyAt(this.bytes, at)
-    const to = from + readUint16(this.bytes, at + 6)
-    murmur3Token(this.bytes, from, to - from)
+    murmur3Token(this.bytes, keyAt(this.bytes, at), readUint16(this.bytes, at + 6))
+  }
+
+  comparePartition(entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): number {
+    this.hashKey(entry)
     if (hashHigh !== tokenHigh) return hashHigh < tokenHigh ? -1 : 1
     if (hashLow !== tokenLow) return hashLow < tokenLow ? -1 : 1
-    return key === null ? 0 : this.bytes.compare(key, 0, key.length, from, to)
+    return key === null ? 0 : this.key(entry).compare(key)
   }
 
   /** The number of the partition header with this key within the block; -1 when it is not here. */

@@ -4,7 +4,7 @@
 // A place among the rows is a number: block * 65536 + entry in it.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
-import { murmur3Token, tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
+import { tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -206,7 +206,7 @@ export class SSTableSource implements PartitionSource {
     return true
   }
 
-  /** Looks at every cache line of the run, so that the processor waits for them together (see MemtableSource): about 7 % of a merged slice. */
+  /** Looks at every cache line of the run, so that the processor waits for them together (see SlabArena.touch): about 7 % of a merged slice. */
   #touch(): void {
     const block = this.#block as SSTableBlock
     const { bytes } = block
@@ -300,7 +300,6 @@ function deletionAt(bytes: Buffer, at: number): Deletion {
 export class SSTableCursor implements PartitionCursor {
   tokenHigh = 0
   tokenLow = 0
-  key: Buffer = NO_BYTES
   readonly #sstable: SSTable
   readonly #table: TableSchema
   readonly #source: SSTableSource
@@ -310,12 +309,31 @@ export class SSTableCursor implements PartitionCursor {
   /** The current partition's header is this one of the block. */
   #blockIndex = 0
   #partition = 0
+  #key: Buffer | null = null
 
   constructor(sstable: SSTable, table: TableSchema) {
     this.#sstable = sstable
     this.#table = table
     this.#source = new SSTableSource(null)
     this.#ahead = sstable.readAhead()
+  }
+
+  /** Made when it is asked for: a view costs as much as the token. */
+  get key(): Buffer {
+    return (this.#key ??= this.block.key(this.block.partitionEntry(this.#partition)))
+  }
+  /** Where the current partition begins. */
+  get block(): SSTableBlock {
+    return this.#load(this.#blockIndex)
+  }
+  /** Where in the bytes of that block its header is. */
+  get from(): number {
+    return this.block.at(this.block.partitionEntry(this.#partition))
+  }
+  /** Where it ends; -1: it is the last of the block, and may go on in the next. */
+  get to(): number {
+    const { block } = this
+    return this.#partition + 1 < block.partitionCount ? block.at(block.partitionEntry(this.#partition + 1)) : -1
   }
 
   seek(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): boolean {
@@ -360,11 +378,10 @@ export class SSTableCursor implements PartitionCursor {
 
   #take(blockIndex: number, partition: number): boolean {
     const block = this.#load(blockIndex)
-    const entry = block.partitionEntry(partition)
     this.#blockIndex = blockIndex
     this.#partition = partition
-    this.key = block.key(entry)
-    murmur3Token(this.key, 0, this.key.length)
+    this.#key = null
+    block.hashKey(block.partitionEntry(partition))
     this.tokenHigh = hashHigh
     this.tokenLow = hashLow
     return true

@@ -2,7 +2,7 @@
 // its static row, range tombstones and rows in order through `item`; then finish, or abandon.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { AppendFile, Disk } from "../../runtime/disk.ts"
-import { ByteWriter } from "../../data/bytes.ts"
+import { ByteWriter, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 import type { Deletion } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
@@ -13,7 +13,7 @@ import { LargePartitions } from "./large-partitions.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 import {
-  FOOTER_BYTES, INDEX_ENTRY_BYTES, INDEX_FANOUT, INDEX_FLAG, PARTITION_DELETED_FLAG, PARTITION_FLAG, PARTITION_HEADER_BYTES,
+  DELETION_BYTES, FOOTER_BYTES, INDEX_ENTRY_BYTES, INDEX_FANOUT, INDEX_FLAG, PARTITION_DELETED_FLAG, PARTITION_FLAG, PARTITION_HEADER_BYTES,
   type SSTableStatistics, type Section, encodeFileHeader, encodeFooter, encodeSection,
 } from "./sstable-format.ts"
 import { CODEC, type Compression, DICTIONARY_BYTES, storeBlock } from "./sstable-codec.ts"
@@ -89,36 +89,22 @@ export class SSTableWriter {
     return this.#offset
   }
 
-  beginPartition(tokenHigh: number, tokenLow: number, key: Uint8Array, deletion: Deletion | null): void {
-    // Out of order they would be written all the same, and never found again.
-    const order = this.#firstToken === null ? 1 : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) || Buffer.compare(key, this.#key.view())
-    assert(order > 0, "the partitions of an SSTable ascend")
-    this.#endPartition()
-    this.#tokenHigh = tokenHigh
-    this.#tokenLow = tokenLow
-    this.#key.reset()
-    this.#key.bytes(key)
-    this.#noteLastRow()
-    this.#isFirstRow = true
-    this.#statistics.partitions++
-    this.#firstToken ??= int64Text(tokenHigh, tokenLow >>> 0)
-    this.#beginEntry(0, null, 0)
-    this.#filters.add(tokenHigh, tokenLow)
-    this.#partitionCount++
+  beginPartition(tokenHigh: number, tokenLow: number, key: Buffer, deletion: Deletion | null): void {
+    this.#begin(tokenHigh, tokenLow, key, 0, key.length)
     const block = this.#block
-    const start = block.length
-    block.uint32(PARTITION_HEADER_BYTES + (deletion === null ? 0 : 12) + key.length)
-    block.uint8(deletion === null ? PARTITION_FLAG : PARTITION_DELETED_FLAG)
-    block.uint8(0)
-    block.uint16(key.length)
+    const at = block.grow(PARTITION_HEADER_BYTES)
+    const header = block.buffer
+    writeInt32(header, at, PARTITION_HEADER_BYTES + (deletion === null ? 0 : DELETION_BYTES) + key.length)
+    header[at + 4] = deletion === null ? PARTITION_FLAG : PARTITION_DELETED_FLAG
+    header[at + 5] = 0
+    writeUint16(header, at + 6, key.length)
     if (deletion !== null) {
       block.timestamp(deletion.timestampHigh, deletion.timestampLow)
       block.uint32(deletion.localDeletionTime)
       this.#statistics.deletion(deletion)
       this.#statistics.notOnlyRows()
     }
-    block.bytes(key)
-    assert(block.length - start === block.buffer.readUInt32BE(start), "a partition header has the size it says")
+    block.copy(key, 0, key.length)
   }
 
   /** The static row, a range tombstone or a row of the current partition: `bytes[at, …)`, copied. */
@@ -126,16 +112,33 @@ export class SSTableWriter {
     const flags = itemFlags(bytes, at)
     const isRow = (flags & (FLAG.static | FLAG.range)) === 0
     this.#beginEntry(INDEX_FLAG.continues | (isRow ? INDEX_FLAG.atRow : 0), isRow ? bytes : null, at)
-    if (!isRow) {
-      this.#statistics.notOnlyRows()
-    } else {
-      if (this.#isFirstRow) this.#statistics.firstRow(bytes, at)
-      this.#isFirstRow = false
-      this.#lastRowAt = this.#block.length
-    }
+    const to = this.#block.length
     this.#block.copy(bytes, at, at + itemSize(bytes, at))
+    if (isRow) return this.#countRow(to)
+    this.#statistics.notOnlyRows()
     if ((flags & FLAG.range) !== 0) this.#statistics.deletion(rangeDeletion(bytes, at))
     else this.#statistics.row(bytes, at)
+  }
+
+  /**
+   * A whole partition as it lies in a block of another SSTable, `bytes[from, to)`: the same as `beginPartition` and `item`, mostly in one copy.
+   * REQUIRES: it has rows and nothing else.
+   */
+  copyPartition(tokenHigh: number, tokenLow: number, bytes: Buffer, from: number, to: number): void {
+    const rows = from + itemSize(bytes, from)
+    this.#begin(tokenHigh, tokenLow, bytes, from + PARTITION_HEADER_BYTES, rows)
+    const block = this.#block
+    const shift = block.length - from
+    const fits = to + shift <= this.#options.compression.blockBytes
+    block.copy(bytes, from, fits ? to : rows)
+    for (let at = rows; at < to; at += itemSize(bytes, at)) {
+      if (fits) {
+        this.#entryCount++
+        this.#countRow(at + shift)
+      } else {
+        this.item(bytes, at)
+      }
+    }
   }
 
   /** Lets the disk catch up; call now and then. */
@@ -175,8 +178,37 @@ export class SSTableWriter {
     removeQuietly(this.#disk, this.#temporaryPath)
   }
 
+  /** All that a partition begins with but the bytes of its header. Its key is `bytes[from, to)`. */
+  #begin(tokenHigh: number, tokenLow: number, bytes: Buffer, from: number, to: number): void {
+    const key = this.#key
+    // Out of order they would be written all the same, and never found again.
+    const order = this.#firstToken === null ? 1 : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) || bytes.compare(key.buffer, 0, key.length, from, to)
+    assert(order > 0, "the partitions of an SSTable ascend")
+    this.#endPartition()
+    this.#tokenHigh = tokenHigh
+    this.#tokenLow = tokenLow
+    key.reset()
+    key.copy(bytes, from, to)
+    this.#noteLastRow()
+    this.#isFirstRow = true
+    this.#statistics.partitions++
+    this.#firstToken ??= int64Text(tokenHigh, tokenLow >>> 0)
+    this.#beginEntry(0, null, 0)
+    this.#filters.add(tokenHigh, tokenLow)
+    this.#partitionCount++
+  }
+
+  /** Of the row that lies there in the block. */
+  #countRow(at: number): void {
+    const bytes = this.#block.buffer
+    if (this.#isFirstRow) this.#statistics.firstRow(bytes, at)
+    this.#isFirstRow = false
+    this.#lastRowAt = at
+    this.#statistics.row(bytes, at)
+  }
+
   #endPartition(): void {
-    this.#large?.endPartition(this.#key.view(), { size: this.#plainBytes + this.#block.length, tombstones: this.#statistics.tombstones })
+    this.#large?.endPartition(this.#key, this.#plainBytes + this.#block.length, this.#statistics.tombstones)
   }
 
   #close(): void {
