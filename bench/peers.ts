@@ -16,7 +16,7 @@ import { barChart } from "./bar-chart.ts"
 import { type Load, type LoadResult, runLoad } from "./load.ts"
 import { MORE_SCHEMA, SCHEMA, type Workload, choose, moreWorkloads, workloads } from "./node-workloads.ts"
 import { median, printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode, whilePaused } from "./server-process.ts"
 import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
@@ -111,20 +111,6 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
     workload, Belvedere: rate(ours), Cassandra: rate(peer), "bare protocol": rate(bare),
     "CPU us": cpuUs(ours), "Cassandra's us": cpuUs(peer), "CPU ratio": cpuUs(peer) / cpuUs(ours),
     "p99 ms at 80 %": p99Ms(oursOpen), "Cassandra's ms": p99Ms(peerOpen), errors: errors.join(" / "), warm: areWarm.every(Boolean) ? "yes" : "no",
-  }
-}
-
-async function whilePaused<T>({ pid }: ServerProcess, work: () => Promise<T>): Promise<T> {
-  // A process that is paused would outlive Ctrl-C.
-  const interrupted = (): void => {
-    process.kill(pid, "SIGCONT")
-    process.kill(process.pid, "SIGINT")
-  }
-  process.once("SIGINT", interrupted).kill(pid, "SIGSTOP")
-  try {
-    return await work()
-  } finally {
-    process.off("SIGINT", interrupted).kill(pid, "SIGCONT")
   }
 }
 

@@ -68,6 +68,20 @@ export async function createBenchKeyspace(server: ServerProcess, schema: readonl
   connection.close()
 }
 
+export async function whilePaused<T>({ pid }: ServerProcess, work: () => Promise<T>): Promise<T> {
+  // A process that is paused would outlive Ctrl-C.
+  const interrupted = (): void => {
+    process.kill(pid, "SIGCONT")
+    process.kill(process.pid, "SIGINT")
+  }
+  process.once("SIGINT", interrupted).kill(pid, "SIGSTOP")
+  try {
+    return await work()
+  } finally {
+    process.off("SIGINT", interrupted).kill(pid, "SIGCONT")
+  }
+}
+
 function profiling(directory: string | null): string[] {
   return directory === null ? [] : ["--cpu-prof", "--cpu-prof-dir", directory]
 }

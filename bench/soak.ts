@@ -1,9 +1,11 @@
 // Three writes to one read, as fast as a node takes them, through many flushes and compactions. Ends with code 1 unless throughput
 // holds, memory stays flat, compaction keeps up and no request fails.
 //
-//   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A] [--filled]
+//   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A] [--filled] [--twin ADDRESS]
 //
 // --filled writes every key first, and lets compaction finish. Without it the table grows, and ever more reads find a row and must fetch its block.
+// --twin is for hosts whose speed changes from minute to minute. A second node is made ready in the same way and paused; then it has its first
+// period while the node has its last, in turns, and these two are compared.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { DEFAULTS } from "../node/settings/config.ts"
@@ -11,12 +13,13 @@ import { runLoad } from "./load.ts"
 import { SCHEMA, readRow, rowsInOrder, writeRow } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, startNode } from "./server-process.ts"
+import { type ServerProcess, createBenchKeyspace, startNode, whilePaused } from "./server-process.ts"
 import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
   periods: { type: "string", default: "10" }, seconds: { type: "string", default: "60" }, keys: { type: "string", default: "20000000" },
   "memtable-space": { type: "string", default: "64" }, address: { type: "string", default: "127.64.4.1" }, filled: { type: "boolean" },
+  twin: { type: "string" },
 } as const
 const LEAST_THROUGHPUT = 0.85
 /** Of the last period against the one in the middle: until then caches fill. */
@@ -24,28 +27,51 @@ const MOST_GROWTH = 1.1
 const MOST_BEHIND = 20
 const LOOK_EVERY_MS = 1000
 const LONGEST_SETTLING_MS = 600_000
+/** Long for filling the processor's caches again, and short for the moods of a host. */
+const TURN_MS = 500
+
+type Period = Omit<Awaited<ReturnType<typeof runPeriod>>, "p99 ms"> & { readonly "p99 ms": number | null }
 
 export async function benchSoak(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
-  const server = await startNode(values.address, null, ["--begin", "--memtable-space", values["memtable-space"]])
-  const periods: Awaited<ReturnType<typeof runPeriod>>[] = []
+  const [count, keys, seconds] = [Number(values.periods), Number(values.keys), Number(values.seconds)]
+  const servers: ServerProcess[] = []
+  const periods: Period[] = []
+  let twinsFirst: Period | null = null
   try {
-    await createBenchKeyspace(server, SCHEMA)
-    if (values.filled === true) await fill(server, Number(values.keys))
-    while (periods.length < Number(values.periods)) {
-      periods.push(await runPeriod(server, periods.length + 1, Number(values.keys), Number(values.seconds)))
-      console.log(JSON.stringify(periods.at(-1)))
+    for (const address of values.twin === undefined ? [values.address] : [values.address, values.twin]) {
+      servers.push(await startNode(address, null, ["--begin", "--memtable-space", values["memtable-space"]]))
+    }
+    for (const server of servers) await createBenchKeyspace(server, SCHEMA)
+    if (values.filled === true) await Promise.all(servers.map((server) => fill(server, keys)))
+    const [server, twin] = servers as [ServerProcess, ServerProcess?]
+    const runUpTo = async (last: number): Promise<void> => {
+      while (periods.length < last) {
+        periods.push(await runPeriod(server, String(periods.length + 1), keys, seconds))
+        console.log(JSON.stringify(periods.at(-1)))
+      }
+    }
+    if (twin === undefined) {
+      await runUpTo(count)
+    } else {
+      await whilePaused(twin, () => runUpTo(count - 1))
+      const both = Promise.all([runPeriod(server, String(count), keys, 2 * seconds), runPeriod(twin, "the twin's 1", keys, 2 * seconds)])
+      await takeTurns(server, twin, both)
+      const [last, first] = (await both).map(ofHalfTheTime) as [Period, Period]
+      periods.push(last)
+      twinsFirst = first
     }
   } finally {
-    await server.stop()
+    await Promise.all(servers.map((server) => server.stop()))
   }
-  printTable(periods)
-  const throughput = periods.at(-1)!["requests/s"] / periods[0]!["requests/s"]
+  const all = twinsFirst === null ? periods : [...periods, twinsFirst]
+  printTable(all)
+  const throughput = periods.at(-1)!["requests/s"] / (twinsFirst ?? periods[0]!)["requests/s"]
   const growth = periods.at(-1)!["resident MiB"] / periods[(periods.length - 1) >> 1]!["resident MiB"]
   const behind = Math.max(...periods.map((period) => period["SSTables behind"]))
-  const errors = periods.reduce((sum, period) => sum + period.errors, 0)
+  const errors = all.reduce((sum, period) => sum + period.errors, 0)
   const checks = [
-    [`throughput, last to first: at least ${LEAST_THROUGHPUT}`, throughput, throughput >= LEAST_THROUGHPUT],
+    [`throughput, last to ${twinsFirst === null ? "" : "the twin's "}first: at least ${LEAST_THROUGHPUT}`, throughput, throughput >= LEAST_THROUGHPUT],
     [`memory, last to middle: at most ${MOST_GROWTH}`, growth, growth <= MOST_GROWTH],
     [`SSTables behind: at most ${MOST_BEHIND}`, behind, behind <= MOST_BEHIND],
     ["errors: none", errors, errors === 0],
@@ -60,8 +86,20 @@ async function fill({ target, pid }: ServerProcess, keys: number): Promise<void>
   await untilIdle(pid, LONGEST_SETTLING_MS)
 }
 
+/** Only one of them runs at a time, with all its threads. */
+async function takeTurns(one: ServerProcess, other: ServerProcess, until: Promise<unknown>): Promise<void> {
+  for (let turn = 0; ; turn++) {
+    if ((await whilePaused(turn % 2 === 0 ? one : other, () => Promise.race([until, sleep(TURN_MS, null)]))) !== null) return
+  }
+}
+
+/** Its latencies are those of the pauses. */
+function ofHalfTheTime(period: Period): Period {
+  return { ...period, "requests/s": 2 * period["requests/s"], "p99 ms": null }
+}
+
 /** Memory and backlog are the highest that were seen. The client's work hardly changes: its CPU time shows roughly how fast the host was. */
-async function runPeriod(server: ServerProcess, period: number, keys: number, seconds: number) {
+async function runPeriod(server: ServerProcess, period: string, keys: number, seconds: number) {
   const write = writeRow(keys)
   const statements = { ...write, inTurnWith: [write, write, readRow(keys)] }
   const running = runLoad({ ...server.target, ...statements, connections: 8, outstanding: 64, seconds, warmSeconds: 0 })
@@ -73,7 +111,7 @@ async function runPeriod(server: ServerProcess, period: number, keys: number, se
   } while ((await Promise.race([running, sleep(LOOK_EVERY_MS, null)])) === null)
   const { requestsPerSecond, serverAllUs, clientUs, p99Ms, errors } = await running
   return {
-    period: String(period), "requests/s": requestsPerSecond, "all us": serverAllUs, "client us": clientUs, "p99 ms": p99Ms, errors,
+    period, "requests/s": requestsPerSecond, "all us": serverAllUs, "client us": clientUs, "p99 ms": p99Ms, errors,
     "resident MiB": resident, "SSTables behind": behind,
   }
 }
