@@ -18,7 +18,10 @@ import {
 export const SLACK = 32
 /** Positions that the compressor remembers, by a hash of their first bytes. */
 const TABLE_BITS = 12
-/** Shorter matches save next to nothing, and hide longer ones: against four, rows come out up to 12 % smaller, and prose 8 % larger. */
+/**
+ * Shorter matches save little and hide longer ones. Against four bytes, rows of names and numbers come out 3 to 12 % smaller and prose 8 %
+ * larger; blobs in which nothing but single words of four bytes repeats are no longer compressed (37 % larger).
+ */
 const HASHED_BYTES = 6
 export const TABLE_BYTES = 4 << TABLE_BITS
 const DAMAGED = -1

@@ -46,7 +46,7 @@ export interface PartitionCursor {
   seek(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): boolean
   /** Moves on; false at the end. REQUIRES: the last move found one. */
   next(): boolean
-  /** The current partition. */
+  /** The current partition. REQUIRES: the last move found one. */
   readonly tokenHigh: number
   readonly tokenLow: number
   readonly key: Buffer

@@ -65,6 +65,7 @@ export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
   get newest(): Cursor {
     return this.#current[0] as Cursor
   }
+  /** REQUIRES: `next` has found a partition. */
   get key(): Buffer {
     return this.newest.key
   }
