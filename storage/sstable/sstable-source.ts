@@ -318,7 +318,7 @@ export class SSTableCursor implements PartitionCursor {
     this.#ahead = sstable.readAhead()
   }
 
-  /** Made when it is asked for: a view costs as much as the token. */
+  /** Made when it is asked for: a partition that is copied as it lies needs none. */
   get key(): Buffer {
     return (this.#key ??= this.block.key(this.block.partitionEntry(this.#partition)))
   }

@@ -5,7 +5,7 @@
 // Histogram of tombstones: when deletions were made and when cells expire, in spans of equal length that doubles when there
 // are too many.
 import { Buffer } from "../../runtime/pure.ts"
-import { readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
+import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
 import { FLAG, behindPath, cellKindOf, clusteringEnd, clusteringStart, itemFlags, simpleTimestampAt } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -83,8 +83,8 @@ export class StatisticsCollector {
     }
     let to = clusteringEnd(bytes, at)
     if ((flags & FLAG.marker) !== 0) {
-      this.#timestamp(readInt32(bytes, to), readUint32(bytes, to + 4))
-      if (readUint32(bytes, to + 12) !== 0) this.#expiry(readUint32(bytes, to + 8), readUint32(bytes, to + 12))
+      this.#timestamp(bytes.readInt32BE(to), bytes.readUInt32BE(to + 4))
+      if (bytes.readUInt32BE(to + 12) !== 0) this.#expiry(bytes.readUInt32BE(to + 8), bytes.readUInt32BE(to + 12))
       else this.#lasting++
       to += 16
     }
@@ -92,7 +92,7 @@ export class StatisticsCollector {
       this.#deletionAt(bytes, to)
       to += 12
     }
-    const complexDeletions = readUint16(bytes, to)
+    const complexDeletions = bytes.readUInt16BE(to)
     to += 2
     for (let left = complexDeletions; left > 0; left--) {
       this.#deletionAt(bytes, to + 2)
@@ -116,18 +116,18 @@ export class StatisticsCollector {
 
   #cells(bytes: Buffer, start: number): void {
     let at = start + 4
-    for (let left = readUint32(bytes, start); left > 0; left--) {
+    for (let left = bytes.readUInt32BE(start); left > 0; left--) {
       const kindByte = bytes[at + 2] as number
       const kind = cellKindOf(kindByte)
-      this.#timestamp(readInt32(bytes, at + 3), readUint32(bytes, at + 7))
+      this.#timestamp(bytes.readInt32BE(at + 3), bytes.readUInt32BE(at + 7))
       at += 11
       if (kind === CELL_KIND.expiring) {
         this.#expiringCells++
-        this.#expiry(readUint32(bytes, at), readUint32(bytes, at + 4))
+        this.#expiry(bytes.readUInt32BE(at), bytes.readUInt32BE(at + 4))
         at += 8
       } else if (kind === CELL_KIND.tombstone) {
         this.#tombstones++
-        this.#deletionTime(readUint32(bytes, at))
+        this.#deletionTime(bytes.readUInt32BE(at))
         at += 4
       } else {
         this.#lasting++
@@ -138,8 +138,8 @@ export class StatisticsCollector {
 
   #deletionAt(bytes: Buffer, at: number): void {
     this.#tombstones++
-    this.#timestamp(readInt32(bytes, at), readUint32(bytes, at + 4))
-    this.#deletionTime(readUint32(bytes, at + 8))
+    this.#timestamp(bytes.readInt32BE(at), bytes.readUInt32BE(at + 4))
+    this.#deletionTime(bytes.readUInt32BE(at + 8))
   }
 
   #timestamp(high: number, low: number): void {
