@@ -19,7 +19,7 @@ export const SLACK = 32
 /** Positions that the compressor remembers, by a hash of their first bytes. */
 const TABLE_BITS = 12
 /**
- * Shorter matches save little and hide longer ones. Against four bytes, rows of names and numbers come out 3 to 12 % smaller and prose 8 %
+ * Shorter matches save little and hide longer ones. Against four bytes, rows of names and numbers come out 4 to 12 % smaller and prose 8 %
  * larger; blobs in which nothing but single words of four bytes repeats are no longer compressed (37 % larger).
  */
 const HASHED_BYTES = 6
