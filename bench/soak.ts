@@ -12,7 +12,7 @@ import { DEFAULTS } from "../node/settings/config.ts"
 import { runLoad } from "./load.ts"
 import { SCHEMA, readRow, rowsInOrder, writeRow } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
-import { printTable } from "./report.ts"
+import { median, printTable } from "./report.ts"
 import { type ServerProcess, createBenchKeyspace, startNode, whilePaused } from "./server-process.ts"
 import { untilIdle } from "./sustained.ts"
 
@@ -98,27 +98,32 @@ function ofHalfTheTime(period: Period): Period {
   return { ...period, "requests/s": 2 * period["requests/s"], "p99 ms": null }
 }
 
-/** Memory and backlog are the highest that were seen. The client's work hardly changes: its CPU time shows roughly how fast the host was. */
+/** Memory and backlog are the highest that were seen, SSTables the median. The client's work hardly changes: its CPU time shows roughly how fast the host was. */
 async function runPeriod(server: ServerProcess, period: string, keys: number, seconds: number) {
   const write = writeRow(keys)
   const statements = { ...write, inTurnWith: [write, write, readRow(keys)] }
   const running = runLoad({ ...server.target, ...statements, connections: 8, outstanding: 64, seconds, warmSeconds: 0 })
   let behind = 0
   let resident = 0
+  const files: number[] = []
   do {
-    behind = Math.max(behind, await sstablesBehind(server))
+    const metric = await tableMetrics(server)
+    behind = Math.max(behind, metric("belvedere_table_sstables_behind"))
+    files.push(metric("cassandra_table_live_sstables"))
     resident = Math.max(resident, residentMiB(server.pid))
   } while ((await Promise.race([running, sleep(LOOK_EVERY_MS, null)])) === null)
   const { requestsPerSecond, serverAllUs, clientUs, p99Ms, errors } = await running
   return {
     period, "requests/s": requestsPerSecond, "all us": serverAllUs, "client us": clientUs, "p99 ms": p99Ms, errors,
-    "resident MiB": resident, "SSTables behind": behind,
+    "resident MiB": resident, SSTables: median(files), "SSTables behind": behind,
   }
 }
 
-async function sstablesBehind({ address }: ServerProcess): Promise<number> {
+async function tableMetrics({ address }: ServerProcess): Promise<(name: string) => number> {
   const metrics = await (await fetch(`http://${address}:${DEFAULTS.adminPort}/metrics`)).text()
-  const found = /^belvedere_table_sstables_behind\{.*"rows".*\} (\d+)/m.exec(metrics)
-  if (found === null) throw new Error("the node's metrics do not say how far compaction is behind")
-  return Number(found[1])
+  return (name) => {
+    const found = new RegExp(`^${name}\\{.*"rows".*\\} (\\d+)`, "m").exec(metrics)
+    if (found === null) throw new Error(`the node's metrics have no ${name}`)
+    return Number(found[1])
+  }
 }

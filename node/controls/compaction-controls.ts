@@ -14,7 +14,7 @@ export const COMPACTION_CONTROLS: Controls = {
   statusautocompaction: (node, parameters) => ({
     tables: tablesOf(node, parameters).map(({ id, keyspace, name }) => ({ keyspace, table: name, isRunning: storageOf(node).compactionOptions(id).enabled })),
   }),
-  getcompactionthroughput: (node) => ({ mebibytesPerSecond: storageOf(node).compactor.throughputBytes / MEBIBYTE }),
+  getcompactionthroughput: (node) => ({ mebibytesPerSecond: Math.round(storageOf(node).compactor.throughputBytes / MEBIBYTE) }),
   setcompactionthroughput: (node, parameters) => {
     storageOf(node).compactor.throughputBytes = wholeNumber(parameters, "value") * MEBIBYTE
   },

@@ -5,6 +5,7 @@ import { MAX_MESSAGE_SIZE } from "../../runtime/real/network-frame.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import { availableMemory } from "./memory.ts"
 import { type CommitFailurePolicy, DEFAULT_STORE_OPTIONS, type DiskFailurePolicy, type StoreOptions } from "../../storage/tables/store-options.ts"
+import { CALM_THROUGHPUT_BYTES } from "../../storage/tables/write-throttle.ts"
 
 export interface StorageSettings {
   readonly commitlogSync: CommitLogSync
@@ -18,8 +19,8 @@ export interface StorageSettings {
   readonly fileCacheSizeBytes: number
   readonly vectorCacheSizeBytes: number
   readonly concurrentCompactors: number
-  /** Of all compactions together; 0: no limit. */
-  readonly compactionThroughputBytes: number
+  /** Of all compactions together; 0: no limit; null: it follows their backlog. */
+  readonly compactionThroughputBytes: number | null
   /** What this node sends in a second to those that copy its rows; 0: no limit. */
   readonly streamThroughputBytes: number
   /** A node that has been away for longer, or for which more is kept, gets no more hints. */
@@ -79,7 +80,7 @@ export interface StorageWords {
   readonly fileCacheSize: number
   readonly vectorCacheSize: number
   readonly concurrentCompactors: number
-  readonly compactionThroughput: number
+  readonly compactionThroughput?: number
   readonly streamThroughputOutbound: number
   readonly maxHintWindow: number
   readonly maxHintsSizePerHost: number
@@ -107,7 +108,7 @@ export function addStorageOptions(command: Command, integer: (least: number, mos
     .option("--file-cache-size <mebibytes>", "memory for blocks of data files", integer(1, 1_048_576), defaults.fileCacheSizeBytes / MEBIBYTE)
     .option("--vector-cache-size <mebibytes>", "memory for vectors that are searched", integer(0, 16_777_216), defaults.vectorCacheSizeBytes / MEBIBYTE)
     .option("--concurrent-compactors <count>", "compactions that run at once, each on a thread of its own", integer(1, 64), defaults.concurrentCompactors)
-    .option("--compaction-throughput <mebibytes>", "what all compactions read in a second; 0: no limit", integer(0, 1_048_576), defaults.compactionThroughputBytes / MEBIBYTE)
+    .option("--compaction-throughput <mebibytes>", `what all compactions read in a second; 0: no limit (default: ${CALM_THROUGHPUT_BYTES / MEBIBYTE}, and more while they are behind)`, integer(0, 1_048_576))
     .option("--stream-throughput-outbound <mebibytes>", "what a node sends in a second to those that copy its rows; 0: no limit", integer(0, 1_048_576), defaults.streamThroughputBytes / MEBIBYTE)
     .option("--max-hint-window <ms>", "a node that is away for longer gets no more hints", integer(0, 2 ** 40), defaults.maxHintWindowMs)
     .option("--max-hints-size-per-host <mebibytes>", "hints kept for one node; 0: no limit", integer(0, 1_048_576), defaults.maxHintsBytesPerHost / MEBIBYTE)
@@ -131,7 +132,7 @@ export function storageSettings(words: StorageWords): StorageSettings {
     fileCacheSizeBytes: words.fileCacheSize * MEBIBYTE,
     vectorCacheSizeBytes: words.vectorCacheSize * MEBIBYTE,
     concurrentCompactors: words.concurrentCompactors,
-    compactionThroughputBytes: words.compactionThroughput * MEBIBYTE,
+    compactionThroughputBytes: words.compactionThroughput === undefined ? null : words.compactionThroughput * MEBIBYTE,
     streamThroughputBytes: words.streamThroughputOutbound * MEBIBYTE,
     maxHintWindowMs: words.maxHintWindow,
     maxHintsBytesPerHost: words.maxHintsSizePerHost * MEBIBYTE,
@@ -174,7 +175,8 @@ export function storageSettingRows(settings: StorageSettings): [string, string][
     ["commitlog_segment_size", `${settings.commitlogSegmentSizeBytes / MEBIBYTE}MiB`], ["commitlog_total_space", `${settings.commitlogTotalSpaceBytes / MEBIBYTE}MiB`],
     ["commit_failure_policy", settings.commitFailurePolicy], ["disk_failure_policy", settings.diskFailurePolicy],
     ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`], ["concurrent_compactors", `${settings.concurrentCompactors}`],
-    ["compaction_throughput", `${settings.compactionThroughputBytes / MEBIBYTE}MiB/s`], ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
+    ["compaction_throughput", `${(settings.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES) / MEBIBYTE}MiB/s`],
+    ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
     ["max_hint_window", `${settings.maxHintWindowMs}ms`], ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
     ["max_pending_view_updates", `${settings.maxPendingViewUpdates}`],
     ["max_view_backlog_size", `${settings.maxViewBacklogBytes / MEBIBYTE}MiB`], ["catch_up_rate", `${settings.catchUpRowsPerSecond}`],

@@ -120,9 +120,9 @@ export class Compactor {
     for (const { control } of this.#running) control.stop()
   }
 
-  /** A second, of all compactions together; 0: no limit. Those that run follow a change at once. */
+  /** A second, of all compactions together; 0: no limit. Those that run follow a change at once. Once it is set it no longer follows the backlog. */
   get throughputBytes(): number {
-    return this.#throttle.compactionThroughputBytes
+    return this.#throttle.compactionLimitBytes
   }
   set throughputBytes(bytes: number) {
     this.#throttle.compactionThroughputBytes = bytes
@@ -143,6 +143,7 @@ export class Compactor {
     // While an operator has the table nothing else is compacted in it, so slower writers would not help it to catch up.
     const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
     this.#throttle.set(table, counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes))
+    this.#shareThroughput()
     if (table.sstablesBehind > 0) this.#overtake(table)
   }
 
@@ -297,7 +298,7 @@ export class Compactor {
     const tasks = [...this.#running].slice(0, backgroundThreads(this.#state.options))
     const smallest = Math.min(...tasks.map(({ bytes }) => bytes))
     const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
-    const unit = this.#throttle.compactionThroughputBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
+    const unit = this.throughputBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
     for (const task of this.#running) task.control.bytesPerSecond = unit * weightOf(task)
   }
 

@@ -32,8 +32,8 @@ export interface StoreOptions {
   readonly diskFailurePolicy: DiskFailurePolicy
   /** Compactions that run at once. */
   readonly concurrentCompactors: number
-  /** What all compactions together read in a second; 0: no limit. */
-  readonly compactionThroughputBytes: number
+  /** What all compactions together read in a second; 0: no limit; null: it follows their backlog (write-throttle.ts). */
+  readonly compactionThroughputBytes: number | null
   /** Decompressed blocks of SSTables in memory; their index and their Bloom filters each have half as much on top. */
   readonly blockCacheBytes: number
   /** Decoded range tombstones of partitions that have very many, of all tables together. */
@@ -67,7 +67,7 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   commitFailurePolicy: "stop",
   diskFailurePolicy: "stop",
   concurrentCompactors: 2,
-  compactionThroughputBytes: 64 << 20,
+  compactionThroughputBytes: null,
   // Half a million rows of 200 bytes.
   blockCacheBytes: 128 << 20,
   rangeTombstoneCacheBytes: 128 << 20,

@@ -1,9 +1,11 @@
 // Writers that are faster than compaction, at a thousandth of the real sizes and rates.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
+import { CompactionControl } from "../compaction/pace.ts"
 import { CompactionBehindError } from "../directory/errors.ts"
+import type { CompactSpec } from "../jobs/compact.ts"
 import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
 import { COLUMN } from "../testing.ts"
-import { SLOW_FROM } from "./write-throttle.ts"
+import { CALM_THROUGHPUT_BYTES, SLOW_FROM } from "./write-throttle.ts"
 
 const OPTIONS = { memtableSpaceBytes: 64 << 10, compactionThroughputBytes: 64 << 10, commitlogSegmentBytes: 1 << 20 }
 const OTHER = 1001
@@ -53,6 +55,27 @@ test("whoever would wait too long is refused and has changed nothing; other tabl
   expect(store.stats(1000).memtablePartitions).toBe(200 - refused.length)
   await rig.settle(store.truncate(1000))
   expect(store.stats(1000).sstablesBehind).toBe(0)
+})
+
+test("unless an operator has set it, the throughput of compactions rises with their backlog", async () => {
+  const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" })], { options: { commitlogSegmentBytes: 1 << 20 } }).open()
+  const { compactor } = rig.store.operations
+  const run = vi.spyOn(rig.process.jobs, "run")
+  /** What the one compaction may read, as its job hears it. */
+  const rateBehind = async (sstables: number): Promise<number> => {
+    rig.store.setTables([tableOf("SizeTiered", { enabled: "false" })])
+    while (rig.store.stats(1000).sstables < sstables + 3) {
+      rig.write(row(0))
+      await rig.flush()
+    }
+    rig.store.setTables([tableOf("SizeTiered")])
+    expect(rig.store.stats(1000).sstablesBehind).toBe(sstables)
+    await rig.quiet()
+    return new CompactionControl((run.mock.lastCall![1] as CompactSpec).control).bytesPerSecond / CALM_THROUGHPUT_BYTES
+  }
+  expect([await rateBehind(4), await rateBehind(6), await rateBehind(8), await rateBehind(1)]).toEqual([1, 2, 4, 1])
+  compactor.throughputBytes = CALM_THROUGHPUT_BYTES
+  expect(await rateBehind(8)).toBe(1)
 })
 
 test("a small compaction does not wait for a far larger one that has the only compactor, and has most of the throughput", async () => {

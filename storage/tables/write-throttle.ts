@@ -1,6 +1,6 @@
-// Slows the writers of tables whose compaction has fallen behind (compaction/backlog.ts).
+// What happens when compaction falls behind (compaction/backlog.ts): first it may read faster, unless an operator has said how fast; then writers are slowed.
 //
-// These tables share one leaky bucket. It drains at the compaction throughput when the worst of them is SLOW_FROM SSTables behind,
+// The tables that are slowed share one leaky bucket. It drains at the compaction throughput when the worst of them is SLOW_FROM SSTables behind,
 // and at half the rate for every two more. So the backlog settles where writes come as fast as compaction takes them, and nobody
 // has to know how fast that is. A write waits until those before it have drained. One that would wait too long is refused at once
 // and has changed nothing.
@@ -10,13 +10,16 @@ import { tablesOf } from "../../data/mutation-updates.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { CompactionBehindError } from "../directory/errors.ts"
-import { DEFAULT_STORE_OPTIONS } from "./store-options.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
+/** A second, of compactions that keep up. */
+export const CALM_THROUGHPUT_BYTES = 64 << 20
+/** A compaction that runs in each of four tiers makes so many. */
+const CALM_UP_TO = 4
 export const SLOW_FROM = 8
-const SSTABLES_PER_HALVING = 2
-const MOST_HALVINGS = 8
+const SSTABLES_PER_DOUBLING = 2
+const MOST_DOUBLINGS = 8
 /** Shorter waits are not worth a timer. */
 const BURST_MS = 10
 
@@ -26,9 +29,9 @@ export class WriteThrottle {
   /** False: no table is behind, and `admit` need not be asked. */
   isOn = false
   /** As StoreOptions has it, until an operator sets another. */
-  compactionThroughputBytes: number
+  compactionThroughputBytes: number | null
   readonly #state: State
-  /** SSTables behind, of the tables that are slowed. */
+  /** SSTables behind, of the tables that have more than CALM_UP_TO. */
   readonly #behind = new Map<TableId, number>()
   #worst = 0
   /** In the bucket as of `#drainedAtMs`. */
@@ -43,16 +46,20 @@ export class WriteThrottle {
   /** The table's compaction is so many SSTables behind now. */
   set(table: TableStore, behind: number): void {
     table.sstablesBehind = behind
-    const isSlowed = behind >= SLOW_FROM
-    const wasSlowed = this.#behind.has(table.id)
-    if (!isSlowed && !wasSlowed) return
+    if (behind <= CALM_UP_TO && !this.#behind.has(table.id)) return
+    const wasSlowed = this.#isFarBehind(table.id)
     this.#drain()
-    if (isSlowed) this.#behind.set(table.id, behind)
+    if (behind > CALM_UP_TO) this.#behind.set(table.id, behind)
     else this.#behind.delete(table.id)
     this.#worst = Math.max(0, ...this.#behind.values())
-    this.isOn = this.#behind.size > 0
+    this.isOn = this.#worst >= SLOW_FROM
     if (!this.isOn) this.#bytes = 0
-    if (!wasSlowed) this.#state.events.writesSlowed?.(table.schema, behind)
+    if (!wasSlowed && behind >= SLOW_FROM) this.#state.events.writesSlowed?.(table.schema, behind)
+  }
+
+  /** What all compactions together may read in a second now; 0: no limit. */
+  get compactionLimitBytes(): number {
+    return this.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES * this.#factorBeyond(CALM_UP_TO)
   }
 
   /**
@@ -73,14 +80,20 @@ export class WriteThrottle {
 
   /** Views and indexes are written by way of their base table. */
   #isSlowed(id: TableId): boolean {
-    const behind = this.#behind
     const { views, indexes } = (this.#state.tables.get(id) as TableStore).schema
-    return behind.has(id) || views.some((view) => behind.has(view.id)) || indexes.some(({ table }) => behind.has(table.id))
+    return this.#isFarBehind(id) || views.some((view) => this.#isFarBehind(view.id)) || indexes.some(({ table }) => this.#isFarBehind(table.id))
+  }
+  #isFarBehind(id: TableId): boolean {
+    return (this.#behind.get(id) ?? 0) >= SLOW_FROM
   }
 
   get #bytesPerMs(): number {
-    const fullRate = this.compactionThroughputBytes || DEFAULT_STORE_OPTIONS.compactionThroughputBytes
-    return fullRate / 1000 / 2 ** Math.min((this.#worst - SLOW_FROM) / SSTABLES_PER_HALVING, MOST_HALVINGS)
+    return (this.compactionThroughputBytes || CALM_THROUGHPUT_BYTES) / 1000 / this.#factorBeyond(SLOW_FROM)
+  }
+
+  /** 1 up to a backlog of so many SSTables. */
+  #factorBeyond(sstables: number): number {
+    return 2 ** Math.min(Math.max(this.#worst - sstables, 0) / SSTABLES_PER_DOUBLING, MOST_DOUBLINGS)
   }
 
   #drain(): void {
