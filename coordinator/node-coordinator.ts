@@ -20,6 +20,7 @@ import { ClusterView } from "./cluster/cluster-view.ts"
 import { isSerial } from "./cluster/consistency.ts"
 import type { VoidedTables } from "./cluster/voided-tables.ts"
 import { BatchLog, type BatchPart } from "./batchlog/batch-log.ts"
+import { KeptBatches } from "./batchlog/kept-batches.ts"
 import { CounterWrites } from "./counters/counter-writes.ts"
 import { GroupRead, type GroupReadParts } from "./groups/group-reads.ts"
 import { KeptFigures } from "./groups/kept-figures.ts"
@@ -93,7 +94,8 @@ export class NodeCoordinator implements Coordinator {
     this.traceParts = new TraceParts({ router, clock, random: random.child("tracing"), addressOf: (node) => view.addressOf(node) })
     this.#metadata = deps.metadata
     this.#voided = deps.voided
-    this.#local = new LocalWrites(deps)
+    const keptBatches = new KeptBatches()
+    this.#local = new LocalWrites(deps, keptBatches)
     this.#view = view
     const latency = new ReplicaLatency(deps.random.child("replica latency"))
     this.figures = new KeptFigures(deps)
@@ -101,14 +103,14 @@ export class NodeCoordinator implements Coordinator {
       command.figures === undefined ? deps.store.read(command, sink) : this.figures.read(command, command.figures, sink)
     const exchanges = new Exchanges(deps, view, this.#requests, this.#speculations, latency, readLocally)
     this.#exchanges = exchanges
-    this.#writes = new WritePath(deps, view, this.#requests)
+    this.#writes = new WritePath(deps, view, this.#requests, this.#local)
     this.#reconciler = new ReadReconciler(deps, view, exchanges, this.#writes)
     this.#reads = new ReadPath(deps, view, exchanges, this.#reconciler, latency)
     this.#nearestReads = new NearestReads({ deps, view, exchanges, latency }, this.#reads)
     this.#indexReads = new IndexReads({ deps, view, exchanges, latency }, (command, consistency, sink, completion) => this.read(command, consistency, sink, completion))
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
-    new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled))
-    this.#batches = new BatchLog(deps, view, this.#writes, this)
+    new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
+    this.#batches = new BatchLog(deps, view, this.#writes, this, keptBatches)
     this.#counters = new CounterWrites(deps, view, this.#requests, this.#writes)
     this.timestamps = new WriteTimestamps(deps.clock)
     const acceptor = new PaxosReplica(deps, this.timestamps)

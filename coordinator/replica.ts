@@ -94,11 +94,11 @@ export class Replica {
   /** `fence`: see BulkTurns. */
   constructor(
     deps: CoordinatorDeps, readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink),
-    fence: (() => Promise<unknown>) | null = null,
+    fence: (() => Promise<unknown>) | null = null, local = new LocalWrites(deps),
   ) {
     this.#readLocally = readLocally
     this.#deps = deps
-    this.#local = new LocalWrites(deps)
+    this.#local = local
     const handle = (verb: number, handler: MessageHandler, failed: number): void => {
       // Half the sender's patience: a refusal that comes too late helps nobody.
       deps.router.handle(verb, afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, handler, (message, error) => this.#refuse(message, failed, error)))

@@ -3,9 +3,10 @@
 // Law 1: in the end a batch that was acknowledged is whole on every replica, and any other is whole or not there at all. Where
 //        messages are lost, or come too late for a node that was killed, a replica may lack rows for which nobody lives who
 //        could keep a hint; a read at ALL, which repairs it, is asked instead.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { testSchema } from "../../coordinator/testing.ts"
+import { DiskError } from "../../runtime/disk.ts"
 import type { SimulatedCluster as Cluster } from "../../simulation/cluster.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
@@ -39,6 +40,61 @@ test("acknowledged, the batch is in the log no more", async () => {
   await cluster.sleep(100)
   for (const node of NODES) expect(await found(cluster, node, 1)).toBe(KEYS.length)
   expect(await logged(cluster)).toBe(0)
+})
+
+test.each([1, 3])("%i nodes: nobody walks through what finished batches have left", async (nodes) => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: testSchema(nodes) })
+  await cluster.sleep(15_000)
+  const reads = cluster.running.map(({ store }) => vi.spyOn(store, "read"))
+  for (let round = 0; round < 30; round++) {
+    await cluster.wait(cluster.client(1).query(batch(round)))
+    await cluster.sleep(1000)
+  }
+  const looks = (): number => reads.flatMap(({ mock }) => mock.calls).filter(([{ table }]) => table.name === "batches").length
+  expect(looks()).toBe(0)
+  await cluster.wait(cluster.node(1).coordinator.batchReplay.replay())
+  expect(looks()).toBe(1)
+})
+
+test.each(["runs on", "starts again", "cannot read its batches once"])("a batch that came long after the start is finished by a keeper that %s", async (what) => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, schema: testSchema(1), onError: () => undefined })
+  await cluster.sleep(15_000)
+  const { store } = cluster.node(2)
+  const apply = store.apply.bind(store)
+  // The coordinator never hears that the batch is kept, and so writes nothing.
+  const applying = vi.spyOn(store, "apply").mockImplementation((...words) => {
+    if (words[1] === "batch") cluster.partition([1], [2])
+    return apply(...words)
+  })
+  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ writeType: "BATCH_LOG" })
+  applying.mockRestore()
+  if (what === "cannot read its batches once") vi.spyOn(store, "read").mockRejectedValueOnce(new DiskError("EIO", "batches", "read"))
+  if (what === "starts again") {
+    cluster.kill(2)
+    await cluster.restart(2)
+  }
+  // Looks come to nothing while the replicas of some partitions are away.
+  await cluster.sleep(30_000)
+  expect(await logged(cluster, [2])).toBe(1)
+  cluster.heal()
+  await cluster.sleep(30_000)
+  expect([await found(cluster, 1, 1), await logged(cluster, [2])]).toEqual([KEYS.length, 0])
+})
+
+test.each([["its row", 1], ["one of its mutations", 2]])("a node alone finishes a batch when the sync of %s has failed", async (_, failing) => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), onError: () => undefined })
+  await cluster.sleep(15_000)
+  const { store } = cluster.node(1)
+  const apply = store.apply.bind(store)
+  let count = 0
+  vi.spyOn(store, "apply").mockImplementation((...words) => {
+    const applied = apply(...words)
+    return ++count === failing ? Promise.reject(new DiskError("EIO", "log", "sync")) : applied
+  })
+  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toBeInstanceOf(RequestError)
+  expect(await logged(cluster, [1])).toBe(1)
+  await cluster.sleep(15_000)
+  expect([await found(cluster, 1, 1), await logged(cluster, [1])]).toEqual([KEYS.length, 0])
 })
 
 test("too few replicas: nothing is written, now or later", async () => {

@@ -26,6 +26,7 @@ import { isVoid } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { BatchReplay } from "./batch-replay.ts"
 import { BatchSink, type LoggedBatch, batchMutation, batchesCommand, removalMutation } from "./batch-rows.ts"
+import type { KeptBatches } from "./kept-batches.ts"
 
 const COPIES = 2
 
@@ -41,18 +42,20 @@ export class BatchLog {
   readonly #view: ClusterView
   readonly #writes: WritePath
   readonly #coordinator: Coordinator
+  readonly #kept: KeptBatches
   readonly #ids: TimeUuids
   /** Batches whose coordinator is this node and still at work. */
   readonly #open = new Set<string>()
   readonly replay: BatchReplay
 
-  constructor(deps: CoordinatorDeps, view: ClusterView, writes: WritePath, coordinator: Coordinator) {
+  constructor(deps: CoordinatorDeps, view: ClusterView, writes: WritePath, coordinator: Coordinator, kept: KeptBatches) {
     this.#deps = deps
     this.#view = view
     this.#writes = writes
     this.#coordinator = coordinator
+    this.#kept = kept
     this.#ids = new TimeUuids(deps.clock, deps.random.child("batch log"))
-    this.replay = new BatchReplay(deps, view, coordinator, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
+    this.replay = new BatchReplay(deps, view, coordinator, kept, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
   }
 
   stop(): void {
@@ -60,7 +63,7 @@ export class BatchLog {
   }
 
   async keepsAny(): Promise<boolean> {
-    const page = new BatchSink(this.#table())
+    const page = new BatchSink(this.#table(), (id) => this.#kept.seen(id))
     await this.#deps.store.read(batchesCommand(this.#table(), 1, null), page)
     return page.batches.length > 0
   }

@@ -1,7 +1,7 @@
 // Finishes what the coordinators of logged batches did not.
 //
-// Each node looks at its rows of system.batches now and then, all of them, page by page. A batch older than the write timeouts
-// lost its coordinator, or was not acknowledged. It is written again, with its own timestamps and epoch, and removed when
+// A batch older than the write timeouts lost its coordinator, or was not acknowledged. While a node may have such a one (kept-batches.ts)
+// it looks at all its rows of system.batches now and then, page by page. The batch is written again, with its own timestamps and epoch, and removed when
 // quorums of replicas have it. Some are at work at a time, so that those whose replicas are away hold up nobody.
 //
 // What is void by then is left out: updates of tables that were dropped, or truncated since. So are those whose tombstones
@@ -17,6 +17,7 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import { BatchSink, type LoggedBatch, batchesCommand } from "./batch-rows.ts"
+import type { KeptBatches } from "./kept-batches.ts"
 
 const INTERVAL_MS = 10_000
 const PAGE = 100
@@ -33,16 +34,20 @@ export class BatchReplay {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
   readonly #coordinator: Coordinator
+  readonly #kept: KeptBatches
   readonly #isAtWork: (id: Buffer) => boolean
   readonly #remove: (id: Buffer) => void
   #timer: Timer | null = null
   #stopped = false
 
   /** `isAtWork`: this node is the batch's coordinator, and not done with it. `remove`: from this node's log. */
-  constructor(deps: CoordinatorDeps, view: ClusterView, coordinator: Coordinator, isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void) {
+  constructor(
+    deps: CoordinatorDeps, view: ClusterView, coordinator: Coordinator, kept: KeptBatches, isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void,
+  ) {
     this.#deps = deps
     this.#view = view
     this.#coordinator = coordinator
+    this.#kept = kept
     this.#isAtWork = isAtWork
     this.#remove = remove
     this.#schedule()
@@ -55,11 +60,13 @@ export class BatchReplay {
 
   #schedule(): void {
     this.#timer = this.#deps.clock.after(INTERVAL_MS, () => {
+      if (!this.#kept.takeOverdue((id) => this.#isOverdue(id))) return this.#schedule()
       this.replay().then(
         () => {
           if (!this.#stopped) this.#schedule()
         },
         (error: unknown) => {
+          this.#kept.doubt()
           // A disk that cannot be read now is tried again. One batch that breaks something must not end every node that keeps it.
           failureCodeOf(error, this.#deps.reportBug, DOING)
           if (!this.#stopped) this.#schedule()
@@ -74,7 +81,7 @@ export class BatchReplay {
     if (table?.kind !== "table") return
     let after: ReadCommand["after"] = null
     do {
-      const page = new BatchSink(table)
+      const page = new BatchSink(table, (id) => this.#kept.seen(id))
       await this.#deps.store.read(batchesCommand(table, PAGE, after), page)
       const left = page.batches.values()
       // Each takes the next one when it is done with its own.
@@ -84,14 +91,20 @@ export class BatchReplay {
   }
 
   async #finishEach(batches: Iterable<LoggedBatch>): Promise<void> {
-    const { clock, timeouts } = this.#deps
     for (const batch of batches) {
       if (this.#stopped) return
-      const ageMs = (clock.nowMicros() - ballotOfUuid(batch.id).micros) / 1000
-      if (ageMs < 2 * timeouts.writeMs || this.#isAtWork(batch.id)) continue
+      if (!this.#isOverdue(batch.id)) continue
+      const ageMs = this.#ageMs(batch.id)
       if (this.bytesPerSecond > 0) await this.#pace(batch)
       if (await this.#write(batch, ageMs)) this.#remove(batch.id)
     }
+  }
+
+  #isOverdue(id: Buffer): boolean {
+    return this.#ageMs(id) >= 2 * this.#deps.timeouts.writeMs && !this.#isAtWork(id)
+  }
+  #ageMs(id: Buffer): number {
+    return (this.#deps.clock.nowMicros() - ballotOfUuid(id).micros) / 1000
   }
 
   #pace({ mutations }: LoggedBatch): Promise<void> {

@@ -1,7 +1,7 @@
 // A logged batch as a row of system.batches: its mutations as a list, in order, and the metadata epoch of who made it.
 import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import { MutationWriter } from "../../data/mutation.ts"
+import { MutationWriter, visitMutation } from "../../data/mutation.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
@@ -56,6 +56,12 @@ export function removalMutation(table: TableSchema, id: Buffer, micros: number):
   return Buffer.from(writer.end())
 }
 
+export function isRemoval(mutation: Buffer): boolean {
+  let removes = false
+  visitMutation(new ByteReader(mutation), { update: (_, deletion) => void (removes = deletion !== null), item: () => undefined })
+  return removes
+}
+
 /** The batches this node keeps behind a position, up to `limit` of them. */
 export function batchesCommand(table: TableSchema, limit: number, after: ReadCommand["after"]): ReadCommand {
   return { table, nowSeconds: 0, target: { kind: "range", range: FULL_RANGE }, slices: null, reversed: false, limit, perPartitionLimit: NO_LIMIT, after }
@@ -68,9 +74,12 @@ export class BatchSink implements RowSink {
   last: ReadCommand["after"] = null
   readonly #mutations: number
   readonly #version: number
+  readonly #seen: (id: Buffer) => void
   #id = Buffer.alloc(0)
 
-  constructor(table: TableSchema) {
+  /** `seen` hears of each batch as it is read. */
+  constructor(table: TableSchema, seen: (id: Buffer) => void) {
+    this.#seen = seen
     this.#mutations = columnId(table, "mutations")
     this.#version = columnId(table, "version")
   }
@@ -86,7 +95,9 @@ export class BatchSink implements RowSink {
     const { cells } = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     const values = (column: number): Buffer[] => cells.filter((cell) => cell.column === column && cell.value !== null).map(({ value }) => Buffer.from(value as Uint8Array))
     const version = values(this.#version)[0]
-    if (version !== undefined) this.batches.push({ id: this.#id, epoch: version.readInt32BE(0), mutations: values(this.#mutations) })
+    if (version === undefined) return true
+    this.batches.push({ id: this.#id, epoch: version.readInt32BE(0), mutations: values(this.#mutations) })
+    this.#seen(this.#id)
     return true
   }
 }

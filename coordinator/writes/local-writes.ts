@@ -20,8 +20,14 @@ export function isVoid(table: TableId, madeAt: Epoch, snapshot: Snapshot): boole
   return snapshot.schema.tableById(table) === null || snapshot.truncationEpoch(table) > madeAt
 }
 
+/** Is told of the writes to system.batches. */
+export interface BatchWatcher {
+  around(mutation: Buffer, apply: () => Maybe<boolean>): Maybe<boolean>
+}
+
 export class LocalWrites {
   readonly #deps: CoordinatorDeps
+  readonly #batches: BatchWatcher | null
   readonly #whole = (): boolean => true
   readonly #part = (): boolean => false
   readonly #truncated = (error: unknown): Maybe<boolean> => {
@@ -30,8 +36,10 @@ export class LocalWrites {
     return isPromise(waiting) ? waiting.then(this.#part) : false
   }
 
-  constructor(deps: CoordinatorDeps) {
+  /** `batches`: null where none come. */
+  constructor(deps: CoordinatorDeps, batches: BatchWatcher | null = null) {
     this.#deps = deps
+    this.#batches = batches
   }
 
   /**
@@ -56,6 +64,7 @@ export class LocalWrites {
   /** As `apply`, but done only when synchronous views have the mutation at `level`; at ANY nobody waits. Rejects with ViewTimeoutError, too. */
   applyAt(level: Consistency, mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
     const { viewWaits, timeouts } = this.#deps
+    if (source === "batch" && this.#batches !== null) return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, patienceMs))
     if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, patienceMs)
     // Bound, since a closure would cost every call of this method a context.
     const apply = this.apply.bind(this, mutation, madeAt, source, patienceMs)

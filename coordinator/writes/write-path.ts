@@ -40,7 +40,7 @@ import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { RequestTable } from "../requests/request-table.ts"
-import { LocalWrites } from "./local-writes.ts"
+import type { LocalWrites } from "./local-writes.ts"
 import { LoneWrites } from "./lone-writes.ts"
 import { type OwnersQuorum, isReached, quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
@@ -62,12 +62,12 @@ export class WritePath {
   readonly #pool: WriteRecord[] = []
   readonly #expired = (record: WriteRecord): void => this.#expire(record)
 
-  constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable) {
+  constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, local: LocalWrites) {
     this.#deps = deps
     this.#view = view
     this.#requests = requests
     this.#unanswered = new UnansweredWrites(deps.maxUnansweredBytes)
-    this.#local = new LocalWrites(deps)
+    this.#local = local
     this.#alone = new LoneWrites(deps, this.#local, view, requests)
     deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))

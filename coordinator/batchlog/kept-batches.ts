@@ -1,0 +1,61 @@
+// Which batches this node's system.batches may still have. Every finished batch leaves a tombstone there, and a look at the table walks
+// through all of them: 0.35 s for a quarter of a million. So nobody looks while each batch that came has been removed in time.
+//
+// INVARIANT: a live row whose write has ended is among the ids, or there is doubt, or a look is under way that will see it.
+import { mutationKey } from "../../data/mutation.ts"
+import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { isRemoval } from "./batch-rows.ts"
+
+/** More are not remembered: some of them are overdue anyway. */
+const MOST_IDS = 100_000
+
+export class KeptBatches {
+  readonly #ids = new Set<string>()
+  /** At first for what the table had at the start. */
+  #isInDoubt = true
+
+  /** Calls `apply`, which writes a row or its removal to this node's table, and returns or throws what that does. */
+  around(mutation: Buffer, apply: () => Maybe<boolean>): Maybe<boolean> {
+    const id = mutationKey(mutation).toString("latin1")
+    const removes = isRemoval(mutation)
+    // A write that fails may have left its row, and a removal that fails its batch.
+    const ended = (isApplied: boolean): boolean => {
+      if (isApplied && removes) this.#ids.delete(id)
+      else this.#add(id)
+      return isApplied
+    }
+    const failed = (error: unknown): never => {
+      ended(false)
+      throw error
+    }
+    let applied: Maybe<boolean>
+    try {
+      applied = apply()
+    } catch (error) {
+      return failed(error)
+    }
+    return isPromise(applied) ? applied.then(ended, failed) : ended(applied)
+  }
+
+  /** A look meets the row at this moment. */
+  seen(id: Buffer): void {
+    this.#add(id.toString("latin1"))
+  }
+  /** The table may have batches of which nothing is known here. */
+  doubt(): void {
+    this.#isInDoubt = true
+  }
+
+  /** Whether a look is needed, and forgets why. REQUIRES: then it follows, and calls `doubt` if it fails. */
+  takeOverdue(isOverdue: (id: Buffer) => boolean): boolean {
+    let isNeeded = this.#isInDoubt
+    this.#isInDoubt = false
+    for (const id of this.#ids) if (isOverdue(Buffer.from(id, "latin1"))) isNeeded = this.#ids.delete(id)
+    return isNeeded
+  }
+
+  #add(id: string): void {
+    if (this.#ids.size < MOST_IDS) this.#ids.add(id)
+    else this.doubt()
+  }
+}
