@@ -1,6 +1,6 @@
 // Views that were made wrong on purpose, and what a scrub makes of them (docs/views.md, section 6): every node's own part of every view is
 // compared with the base, as a reader at ONE may meet it.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { ViewDefinition } from "../../data/testdata/view-tables.ts"
 import { CELL_KIND, type Row } from "../../data/row.ts"
@@ -79,6 +79,26 @@ test("a view table that is lost on one node is made again", async () => {
   const mended = await scrub(cluster, "v0", true)
   expect(mended).toMatchObject({ ...NOTHING_FOUND, missing: 10 })
   for (const node of NODES) expect(shownBy(cluster, node, BY_A)).toEqual(expected)
+})
+
+test("the scrub that nobody asked for lets others be served after every few rows that lie on the node itself", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: schemaOf(namedViews([BY_A]), 1) })
+  for (let count = 0; count < 100; count++) await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a', 'b')`)
+  const { store, process } = cluster.node(1)
+  const read = store.read.bind(store)
+  const turns: number[] = []
+  let reads = 0
+  const endTurn = (): void => {
+    turns.push(reads)
+    reads = 0
+  }
+  vi.spyOn(store, "read").mockImplementation((...words) => {
+    if (words[0].table.name === "base" && reads++ === 0) process.clock.atTurnEnd(endTurn)
+    return read(...words)
+  })
+  await cluster.sleep(80_000)
+  expect(turns.reduce((sum, each) => sum + each)).toBeGreaterThanOrEqual(100)
+  expect(Math.max(...turns)).toBeLessThanOrEqual(20)
 })
 
 const pick = <T>(random: Random, of: readonly T[]): T => of[random.below(of.length)] as T

@@ -7,7 +7,7 @@ import { compareTokens, restOf, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
-import type { ScrubCounts, ScrubWalk } from "./scrub-walk.ts"
+import type { ScrubCounts, ScrubWalk, WalkOrder } from "./scrub-walk.ts"
 
 /** How far a pass has come: the walk by its number, and the token. */
 export interface PassPlace {
@@ -15,7 +15,7 @@ export interface PassPlace {
   readonly token: Token
 }
 
-export interface PassOrder {
+export interface PassOrder extends Pick<WalkOrder, "giveWay"> {
   readonly mends: boolean
   readonly counts: ScrubCounts
   /** Null: from the start. */
@@ -39,7 +39,7 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
 
 /** False: told to stop. Rejects with a RequestError when a replica does not answer. REQUIRES: no obstacle. */
 export async function scrubShare(self: number, snapshot: Snapshot, base: TableSchema, views: readonly TableSchema[], walk: ScrubWalk, order: PassOrder): Promise<boolean> {
-  const { mends, counts, from, within = ALL_BUCKETS } = order
+  const { mends, counts, from, giveWay, within = ALL_BUCKETS } = order
   const ofBase = rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within))
   const walks = [
     ...views.map((view) => ({ ranges: rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self)), run: walk.fromView.bind(walk, view) })),
@@ -50,7 +50,7 @@ export async function scrubShare(self: number, snapshot: Snapshot, base: TableSc
     for (const range of ranges) {
       const left = from !== null && number === from.walk ? restOf(range, from.token) : range
       if (left === null) continue
-      if (!(await run(left, { mends, counts, within, page: (token, rows) => order.page({ walk: number, token }, rows) }))) return false
+      if (!(await run(left, { mends, counts, within, giveWay, page: (token, rows) => order.page({ walk: number, token }, rows) }))) return false
     }
   }
   return true

@@ -86,6 +86,8 @@ export interface WalkOrder {
   readonly only?: "ghosts" | "absent"
   /** Base rows read at once. */
   readonly concurrency?: number | undefined
+  /** Is waited for before each entry of the view is compared. */
+  readonly giveWay?: (() => Promise<void>) | undefined
   /** After each page, with the place reached: waits, and says whether to go on. */
   page(reached: Token, rows: number): Promise<boolean>
 }
@@ -132,6 +134,7 @@ export class ScrubWalk {
     const { key, clustering } = baseKeyOf(base, found)
     if ((order.within & bucketOf(tokenOf(key).high)) === 0n || order.wants?.(found) === false) return false
     order.counts.checked++
+    await order.giveWay?.()
     const row = await rows.merged(base, key, clustering)
     const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(found))
     const purgeable = entries.purgeableBefore(base)

@@ -175,8 +175,10 @@ export class Scrubber {
       if (goesOn()) await this.entries.replaceHeld()
       return goesOn()
     }
+    // Rows that lie here are read without a wait: a whole page of them would hold clients up for 6 ms.
+    const giveWay = (): Promise<void> => new Promise((resolve) => this.#options.clock.atTurnEnd(resolve))
     for (const range of this.#options.store().scrub?.lateRanges(id) ?? []) this.#options.store().scrub?.forgetLate(id, range)
-    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, page }))) return
+    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, giveWay, page }))) return
     // A pass that went on from somewhere, or could not compare everything, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
     this.#paces.delete(id)
