@@ -13,6 +13,7 @@ import type { NodeId } from "../runtime/network.ts"
 import type { Buffer, Maybe } from "../runtime/pure.ts"
 import type { Completion, Coordinator } from "./requests/coordinator.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
+import { firstTable } from "../data/mutation-updates.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { reportUnexpected } from "./requests/failure.ts"
 import type { ClusterMetadata } from "./cluster/cluster-metadata.ts"
@@ -199,7 +200,8 @@ export class NodeCoordinator implements Coordinator {
   /** For a snapshot that is imported into this node's store: applies its mutations. False: a TRUNCATE or DROP since now has made the mutation void. */
   beginImport(): (mutation: Buffer) => Maybe<boolean> {
     const madeAt = Math.max(this.#metadata.current().epoch, this.#voided.epoch)
-    return (mutation) => this.#local.apply(mutation, madeAt, "stream")
+    const batches = this.#metadata.current().schema.table("system", "batches")?.id
+    return (mutation) => this.#local.applyAt(CONSISTENCY.any, mutation, madeAt, firstTable(mutation) === batches ? "batch" : "stream")
   }
 
   /** For rows that are about to be read elsewhere and brought to this node's store. */

@@ -97,6 +97,37 @@ test.each([["its row", 1], ["one of its mutations", 2]])("a node alone finishes 
   expect([await found(cluster, 1, 1), await logged(cluster, [1])]).toEqual([KEYS.length, 0])
 })
 
+test("a clock that is set back during a batch leaves no row of it", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3) })
+  const { store } = cluster.node(2)
+  const apply = store.apply.bind(store)
+  vi.spyOn(store, "apply").mockImplementation((...words) => {
+    if (words[1] === "batch") cluster.node(1).process.clock.skewMicros = -50_000
+    return apply(...words)
+  })
+  await cluster.wait(cluster.client(1).query(batch(1)))
+  await cluster.sleep(100)
+  expect(await logged(cluster)).toBe(0)
+})
+
+test.each(["is imported", "is never synced"])("a batch whose row %s is finished", async (what) => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1) })
+  await cluster.sleep(15_000)
+  const { store, coordinator } = cluster.node(1)
+  const apply = store.apply.bind(store)
+  const rows: Buffer[] = []
+  vi.spyOn(store, "apply").mockImplementationOnce((...words) => {
+    if (what === "is imported") rows.push(Buffer.from(words[0]))
+    else void apply(...words)
+    return new Promise(() => undefined)
+  })
+  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ writeType: "BATCH_LOG" })
+  await cluster.sleep(30_000)
+  for (const row of rows) await coordinator.beginImport()(row)
+  await cluster.sleep(15_000)
+  expect([await found(cluster, 1, 1), await logged(cluster, [1])]).toEqual([KEYS.length, 0])
+})
+
 test("too few replicas: nothing is written, now or later", async () => {
   const cluster = await SimulatedCluster.start({ seed: 2, nodes: 3, schema: testSchema(3) })
   cluster.kill(2)

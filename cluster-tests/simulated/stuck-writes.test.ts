@@ -82,7 +82,7 @@ test("batches whose replicas are away hold up no others, however many they are",
   const madeMicros = cluster.simulation.clock.nowMicros() - 60e6
   for (const [index, key] of [...stuck, ...others].entries()) {
     const batch = { id: ballotUuid({ micros: madeMicros + index, node: index }), epoch: metadata.current().epoch, mutations: [insert(key, 1, "from a batch", index + 1)] }
-    await store.apply(batchMutation(table, batch, madeMicros), "client", null)
+    await store.apply(batchMutation(table, batch), "client", null)
   }
   await cluster.sleep(15_000)
   const content = await cluster.contents(2, cluster.table("ks", "t"))

@@ -114,7 +114,7 @@ export class BatchLog {
         })
       },
     }
-    this.#deliver(batchMutation(this.#table(), batch, this.#deps.clock.nowMicros()), keepers, stored)
+    this.#deliver(batchMutation(this.#table(), batch), keepers, stored)
   }
 
   #isVoided({ epoch, mutations }: LoggedBatch): boolean {
@@ -163,7 +163,7 @@ export class BatchLog {
 
   /** If removal fails, the batch is replayed. Replay is idempotent. */
   #remove(id: Buffer, nodes: readonly NodeId[]): void {
-    this.#deliver(removalMutation(this.#table(), id, this.#deps.clock.nowMicros() + 1), nodes, { done: (error) => reportUnexpected(error, this.#deps.reportBug, "a batch that is done") })
+    this.#deliver(removalMutation(this.#table(), id, this.#deps.clock.nowMicros()), nodes, { done: (error) => reportUnexpected(error, this.#deps.reportBug, "a batch that is done") })
   }
 }
 

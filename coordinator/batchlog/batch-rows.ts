@@ -10,6 +10,7 @@ import { highOf, lowOf } from "../../data/timestamp.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
+import { ballotOfUuid } from "../paxos/ballot.ts"
 
 export interface LoggedBatch {
   /** A time UUID: when it was made. */
@@ -24,7 +25,9 @@ function columnId(table: TableSchema, name: string): number {
   return column.id
 }
 
-export function batchMutation(table: TableSchema, batch: LoggedBatch, micros: number): Buffer {
+/** Its timestamp is the time of its id. */
+export function batchMutation(table: TableSchema, batch: LoggedBatch): Buffer {
+  const { micros } = ballotOfUuid(batch.id)
   const cell = (column: string, path: Buffer | null, value: Buffer): Cell => ({
     column: columnId(table, column), path, kind: CELL_KIND.plain, timestampHigh: highOf(micros), timestampLow: lowOf(micros), ttlSeconds: 0, expiresAt: 0, value,
   })
@@ -47,7 +50,9 @@ function elementPath(id: Buffer, index: number): Buffer {
   return path
 }
 
-export function removalMutation(table: TableSchema, id: Buffer, micros: number): Buffer {
+/** It covers the row also when the clock was set back. */
+export function removalMutation(table: TableSchema, id: Buffer, nowMicros: number): Buffer {
+  const micros = Math.max(nowMicros, ballotOfUuid(id).micros) + 1
   const writer = new MutationWriter(64)
   writer.begin(id, 0, id.length)
   writer.beginUpdate(table.id)

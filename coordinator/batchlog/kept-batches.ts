@@ -18,6 +18,8 @@ export class KeptBatches {
   around(mutation: Buffer, apply: () => Maybe<boolean>): Maybe<boolean> {
     const id = mutationKey(mutation).toString("latin1")
     const removes = isRemoval(mutation)
+    // Now, since the row may be there long before its write ends; and then, since a look may have come too early for it.
+    if (!removes) this.#add(id)
     // A write that fails may have left its row, and a removal that fails its batch.
     const ended = (isApplied: boolean): boolean => {
       if (isApplied && removes) this.#ids.delete(id)

@@ -142,9 +142,13 @@ export class Compactor {
     this.#pump()
     // While an operator has the table nothing else is compacted in it, so slower writers would not help it to catch up.
     const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
-    this.#throttle.set(table, counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes))
-    this.#shareThroughput()
+    this.setBacklog(table, counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes))
     if (table.sstablesBehind > 0) this.#overtake(table)
+  }
+
+  setBacklog(table: TableStore, behind: number): void {
+    this.#throttle.set(table, behind)
+    this.#shareThroughput()
   }
 
   /** See 1. at the top. */

@@ -99,7 +99,7 @@ export class TableFiles {
   async truncate(table: TableStore): Promise<void> {
     const position = this.#state.log.end
     const sstables = table.clear()
-    this.throttle.set(table, 0)
+    this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
     await this.#insist(async () => {
       // What came before it in the log must not be lost when the truncation is not.
@@ -114,7 +114,7 @@ export class TableFiles {
   /** Removes everything of a table that is not among the tables any more. */
   drop(table: TableStore): void {
     const sstables = table.clear()
-    this.throttle.set(table, 0)
+    this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
     this.#background.run(async () => {
       // A crash before it: the next start knows from the schema that the table is gone.

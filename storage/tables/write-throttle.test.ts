@@ -78,6 +78,22 @@ test("unless an operator has set it, the throughput of compactions rises with th
   expect(await rateBehind(8)).toBe(1)
 })
 
+test("a compaction that runs is calm again when the table that was behind is emptied", async () => {
+  const tables = (enabled: string) => [1000, OTHER].map((id) => tableWith({ compaction: strategyOf("SizeTiered", { enabled }) }, { id }))
+  const rig = await new StoreRig(tables("false")).open()
+  for (let flushes = 0; flushes < 15; flushes++) {
+    for (const id of flushes < 4 ? [1000, OTHER] : [1000]) rig.write(row(0, id))
+    await rig.flush()
+  }
+  const run = vi.spyOn(rig.process.jobs, "run").mockImplementation(() => new Promise(() => undefined))
+  rig.store.setTables(tables("true"))
+  await rig.pass(1)
+  const rate = (): number => Math.max(...run.mock.calls.map(([, spec]) => new CompactionControl((spec as CompactSpec).control).bytesPerSecond))
+  expect(rate()).toBeGreaterThan(CALM_THROUGHPUT_BYTES)
+  await rig.settle(rig.store.truncate(1000))
+  expect(rate()).toBeLessThanOrEqual(CALM_THROUGHPUT_BYTES)
+})
+
 test("a small compaction does not wait for a far larger one that has the only compactor, and has most of the throughput", async () => {
   const large = tableWith({ compression: { enabled: "false" } }, { id: OTHER })
   const options = { compactionThroughputBytes: 20_000, concurrentCompactors: 1, commitlogSegmentBytes: 1 << 20 }
