@@ -127,7 +127,7 @@ function addNode(program: Command): void {
     .addOption(new Option("--ignored-settings <names>").hideHelp())
     .option("--data <directory>", "where the node keeps its data", ".belvedere/node1")
     .option("--nodes <count>", "so many nodes, one for each core: in node1, node2 ... of the directory, on ports that count up", integer(1, 100), 1)
-    .option("--addresses <list>", "with --nodes: an address for each, and the same ports", (text) => text.split(",").map(ip))
+    .option("--addresses <list>", "with --nodes: an address for each, and the same client and internode ports", (text) => text.split(",").map(ip))
     .option("--broadcast-native-address <address>", "where clients are told to find the client port, if it is mapped", ip)
     .option("--broadcast-native-port <port>", "the same for its number", integer(1, 65535))
     .option("--address <address>", "address for clients and other nodes", "127.0.0.1")

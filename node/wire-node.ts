@@ -295,7 +295,8 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const system: SystemSource = {
     releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, snapshot: () => metadata.current(), self, liveness: heartbeats, generation: Math.floor(base.startedMicros / 1e6),
     activityLog: () => executor.activity,
-    clients: () => protocol.clients(), settings: () => settingRows(config), stats: (table) => store.stats(table), compactions: () => store.compactions?.() ?? [], activity,
+    settings: () => settingRows({ ...config, timeouts, storage: { ...config.storage, compactionThroughputBytes: operations?.compactor.limitBytes ?? null } }),
+    clients: () => protocol.clients(), stats: (table) => store.stats(table), compactions: () => store.compactions?.() ?? [], activity,
     views: () => viewParts,
   }
   const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }

@@ -68,6 +68,9 @@ test("compaction is switched, slowed, stopped and remembered", async () => {
   }
   await cluster.sleep(1000)
   await control("setcompactionthroughput?value=1")
+  operationParts(cluster.node(1).parts).controls.timeouts.readMs = 7000
+  const setting = async (name: string) => String((await ask(`SELECT value FROM system_views.settings WHERE name = '${name}'`)).rows[0]?.[0])
+  expect([await setting("compaction_throughput"), await setting("read_request_timeout")]).toEqual(["1MiB/s", "7000ms"])
   await control("enableautocompaction")
   await cluster.sleep(500)
   expect(await control("stop?type=COMPACTION")).toEqual({ stopped: 1 })

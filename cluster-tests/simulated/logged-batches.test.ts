@@ -10,6 +10,7 @@ import { DiskError } from "../../runtime/disk.ts"
 import type { SimulatedCluster as Cluster } from "../../simulation/cluster.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
+import { TurnCounts } from "./turn-counts.ts"
 
 const NODES = [1, 2, 3]
 const KEYS = ["a", "b", "c", "d", "e"]
@@ -95,6 +96,25 @@ test.each([["its row", 1], ["one of its mutations", 2]])("a node alone finishes 
   expect(await logged(cluster, [1])).toBe(1)
   await cluster.sleep(15_000)
   expect([await found(cluster, 1, 1), await logged(cluster, [1])]).toEqual([KEYS.length, 0])
+})
+
+test("batches that cannot be finished are read by their ids, and others are served between them", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), onError: () => undefined })
+  await cluster.sleep(15_000)
+  const { store, process } = cluster.node(1)
+  const apply = store.apply.bind(store)
+  const writes = new TurnCounts(process.clock)
+  vi.spyOn(store, "apply").mockImplementation((...words) => {
+    if (words[1] === "batch") return apply(...words)
+    writes.count()
+    throw new DiskError("ENOSPC", "log", "write")
+  })
+  for (let round = 0; round < 200; round++) await expect(cluster.wait(cluster.client(1).query(batch(round)))).rejects.toBeInstanceOf(RequestError)
+  const read = vi.spyOn(store, "read")
+  await cluster.sleep(30_000)
+  expect(new Set(read.mock.calls.map(([{ target }]) => target.kind))).toEqual(new Set(["partition"]))
+  expect(writes.total).toBeGreaterThan(2 * 200 * KEYS.length)
+  expect(writes.most).toBeLessThanOrEqual(16 * KEYS.length)
 })
 
 test("a clock that is set back during a batch leaves no row of it", async () => {

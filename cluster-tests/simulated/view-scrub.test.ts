@@ -17,6 +17,7 @@ import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import { forSeeds } from "./seeds.ts"
+import { TurnCounts } from "./turn-counts.ts"
 import { SHAPES, namedViews, schemaOf } from "./view-history.ts"
 import { RowCollector, readBase, recompute, showEntries } from "./view-oracle.ts"
 import { NOTHING_FOUND, scrub } from "./view-session.ts"
@@ -86,19 +87,14 @@ test("the scrub that nobody asked for lets others be served after every few rows
   for (let count = 0; count < 100; count++) await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a', 'b')`)
   const { store, process } = cluster.node(1)
   const read = store.read.bind(store)
-  const turns: number[] = []
-  let reads = 0
-  const endTurn = (): void => {
-    turns.push(reads)
-    reads = 0
-  }
+  const reads = new TurnCounts(process.clock)
   vi.spyOn(store, "read").mockImplementation((...words) => {
-    if (words[0].table.name === "base" && reads++ === 0) process.clock.atTurnEnd(endTurn)
+    if (words[0].table.name === "base") reads.count()
     return read(...words)
   })
   await cluster.sleep(80_000)
-  expect(turns.reduce((sum, each) => sum + each)).toBeGreaterThanOrEqual(100)
-  expect(Math.max(...turns)).toBeLessThanOrEqual(20)
+  expect(reads.total).toBeGreaterThanOrEqual(100)
+  expect(reads.most).toBeLessThanOrEqual(20)
 })
 
 const pick = <T>(random: Random, of: readonly T[]): T => of[random.below(of.length)] as T

@@ -68,7 +68,8 @@ export class ViewSession {
   }
   /** The samples of `belvedere_view_NAME` on a node. */
   metric(node: number, name: string): number[] | undefined {
-    return viewStatusFamilies(this.cluster.node(node).parts.system).find((family) => family.name === `belvedere_view_${name}`)?.samples.map(({ value }) => value)
+    const found = viewStatusFamilies(this.cluster.node(node).parts.system).find((family) => family.name === `belvedere_view_${name}`)
+    return found === undefined ? undefined : Array.from(found.samples, ({ value }) => value)
   }
   job(id: unknown): Promise<Values> {
     return this.one(`SELECT * FROM system_views.view_jobs WHERE keyspace_name = 'k' AND view_name = 'v' AND job_id = '${id}'`)

@@ -1,7 +1,7 @@
 // Finishes what the coordinators of logged batches did not.
 //
-// A batch older than the write timeouts lost its coordinator, or was not acknowledged. While a node may have such a one (kept-batches.ts)
-// it looks at all its rows of system.batches now and then, page by page. The batch is written again, with its own timestamps and epoch, and removed when
+// A batch older than the write timeouts lost its coordinator, or was not acknowledged. Each node looks for these in its
+// system.batches now and then (kept-batches.ts says where). Such a batch is written again, with its own timestamps and epoch, and removed when
 // quorums of replicas have it. Some are at work at a time, so that those whose replicas are away hold up nobody.
 //
 // What is void by then is left out: updates of tables that were dropped, or truncated since. So are those whose tombstones
@@ -9,6 +9,7 @@
 import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
 import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
+import type { TableSchema } from "../../data/schema.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
@@ -16,7 +17,7 @@ import type { Coordinator } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
 import { isVoid } from "../writes/local-writes.ts"
-import { BatchSink, type LoggedBatch, batchesCommand } from "./batch-rows.ts"
+import { BatchSink, type LoggedBatch, batchCommand, batchesCommand } from "./batch-rows.ts"
 import type { KeptBatches } from "./kept-batches.ts"
 
 const INTERVAL_MS = 10_000
@@ -60,8 +61,7 @@ export class BatchReplay {
 
   #schedule(): void {
     this.#timer = this.#deps.clock.after(INTERVAL_MS, () => {
-      if (!this.#kept.takeOverdue((id) => this.#isOverdue(id))) return this.#schedule()
-      this.replay().then(
+      this.replay(this.#kept.takeOverdue((id) => this.#isOverdue(id))).then(
         () => {
           if (!this.#stopped) this.#schedule()
         },
@@ -75,19 +75,33 @@ export class BatchReplay {
     })
   }
 
-  /** One look at all batches. Two at a time do no harm: replay is idempotent. */
-  async replay(): Promise<void> {
+  /** One look at the batches with these ids. Two at a time do no harm: replay is idempotent. */
+  async replay(ids: readonly Buffer[] | "all" = "all"): Promise<void> {
     const table = this.#view.snapshot().schema.table("system", "batches")
     if (table?.kind !== "table") return
-    let after: ReadCommand["after"] = null
-    do {
-      const page = new BatchSink(table, (id) => this.#kept.seen(id))
-      await this.#deps.store.read(batchesCommand(table, PAGE, after), page)
+    for await (const page of ids === "all" ? this.#allPages(table) : this.#pagesOf(table, ids)) {
       const left = page.batches.values()
       // Each takes the next one when it is done with its own.
       await Promise.all(Array.from({ length: AT_A_TIME }, () => this.#finishEach(left)))
+    }
+  }
+
+  async *#allPages(table: TableSchema): AsyncGenerator<BatchSink> {
+    let after: ReadCommand["after"] = null
+    do {
+      const page: BatchSink = new BatchSink(table, (id) => this.#kept.seen(id))
+      await this.#deps.store.read(batchesCommand(table, PAGE, after), page)
+      yield page
       after = page.count < PAGE ? null : page.last
     } while (after !== null && !this.#stopped)
+  }
+
+  async *#pagesOf(table: TableSchema, ids: readonly Buffer[]): AsyncGenerator<BatchSink> {
+    for (let from = 0; from < ids.length && !this.#stopped; from += PAGE) {
+      const page = new BatchSink(table, (id) => this.#kept.seen(id))
+      for (const id of ids.slice(from, from + PAGE)) await this.#deps.store.read(batchCommand(table, id), page)
+      yield page
+    }
   }
 
   async #finishEach(batches: Iterable<LoggedBatch>): Promise<void> {
@@ -97,6 +111,8 @@ export class BatchReplay {
       const ageMs = this.#ageMs(batch.id)
       if (this.bytesPerSecond > 0) await this.#pace(batch)
       if (await this.#write(batch, ageMs)) this.#remove(batch.id)
+      // A write that is refused at once waits for nothing: thousands of them would hold clients up for seconds.
+      await new Promise<void>((resolve) => this.#deps.clock.atTurnEnd(resolve))
     }
   }
 

@@ -7,7 +7,7 @@ import { CELL_KIND, type Cell } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
-import { FULL_RANGE } from "../../data/token.ts"
+import { FULL_RANGE, tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
@@ -70,6 +70,10 @@ export function isRemoval(mutation: Buffer): boolean {
 /** The batches this node keeps behind a position, up to `limit` of them. */
 export function batchesCommand(table: TableSchema, limit: number, after: ReadCommand["after"]): ReadCommand {
   return { table, nowSeconds: 0, target: { kind: "range", range: FULL_RANGE }, slices: null, reversed: false, limit, perPartitionLimit: NO_LIMIT, after }
+}
+
+export function batchCommand(table: TableSchema, id: Buffer): ReadCommand {
+  return { ...batchesCommand(table, 1, null), target: { kind: "partition", token: tokenOf(id), key: id } }
 }
 
 export class BatchSink implements RowSink {

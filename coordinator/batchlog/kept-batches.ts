@@ -1,13 +1,13 @@
 // Which batches this node's system.batches may still have. Every finished batch leaves a tombstone there, and a look at the table walks
-// through all of them: 0.35 s for a quarter of a million. So nobody looks while each batch that came has been removed in time.
+// through all of them: 0.35 s for a quarter of a million. So only those that were not removed in time are read, each by its id.
 //
 // INVARIANT: a live row whose write has ended is among the ids, or there is doubt, or a look is under way that will see it.
 import { mutationKey } from "../../data/mutation.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import { isRemoval } from "./batch-rows.ts"
 
-/** More are not remembered: some of them are overdue anyway. */
-const MOST_IDS = 100_000
+/** With more the whole table is looked at. They are gone through in one turn. */
+const MOST_IDS = 10_000
 
 export class KeptBatches {
   readonly #ids = new Set<string>()
@@ -48,12 +48,16 @@ export class KeptBatches {
     this.#isInDoubt = true
   }
 
-  /** Whether a look is needed, and forgets why. REQUIRES: then it follows, and calls `doubt` if it fails. */
-  takeOverdue(isOverdue: (id: Buffer) => boolean): boolean {
-    let isNeeded = this.#isInDoubt
-    this.#isInDoubt = false
-    for (const id of this.#ids) if (isOverdue(Buffer.from(id, "latin1"))) isNeeded = this.#ids.delete(id)
-    return isNeeded
+  /** What to look for, which is forgotten here. REQUIRES: the look follows, and calls `doubt` if it fails. */
+  takeOverdue(isOverdue: (id: Buffer) => boolean): Buffer[] | "all" {
+    if (this.#isInDoubt) {
+      this.#isInDoubt = false
+      this.#ids.clear()
+      return "all"
+    }
+    const overdue = [...this.#ids].map((id) => Buffer.from(id, "latin1")).filter(isOverdue)
+    for (const id of overdue) this.#ids.delete(id.toString("latin1"))
+    return overdue
   }
 
   #add(id: string): void {

@@ -29,6 +29,8 @@ const MIN_GROWTH_BYTES = 4 << 20
 const ENTRIES_PER_STEP = 200
 /** To know whether a text still makes one of its hundred entries it is taken apart. */
 const SASI_ENTRIES_PER_STEP = 50
+/** So is a row with all elements of its collections: a step ends early when its rows have had so many. */
+const CELLS_PER_STEP = 4000
 const PAUSE_MS = 5
 
 export interface IndexSweeperOptions {
@@ -106,16 +108,26 @@ export class IndexSweeper {
     const sink = new EntryCollector()
     const entriesPerStep = index.sasi === null ? ENTRIES_PER_STEP : SASI_ENTRIES_PER_STEP
     let deleted = 0
+    let cells = 0
     try {
       for (let isMore = true; isMore; ) {
         isMore = await cursor.next(entriesPerStep, sink)
         for (const entry of sink.take()) {
+          if (cells >= CELLS_PER_STEP) {
+            cells = 0
+            await clock.sleep(PAUSE_MS)
+          }
           // The table may be dropped or altered meanwhile.
           if (this.#stopped || metadata.current().schema.tableById(index.table.id) === null) return deleted
-          if (entry.row.marker === null || (await this.#isMade(table, index, entry))) continue
+          if (entry.row.marker === null) continue
+          const rows = await this.#rowsOf(table, entry)
+          if (rows === null) continue
+          cells += rows.reduce((sum, row) => sum + row.cells.length, 0)
+          if (isMade(table, index, entry, rows)) continue
           await this.#delete(index, entry)
           deleted++
         }
+        cells = 0
         if (isMore) await clock.sleep(PAUSE_MS)
       }
     } finally {
@@ -125,11 +137,10 @@ export class IndexSweeper {
     return deleted
   }
 
-  /** Whether the row that the entry names makes it; true also when the entry does not say which partition it is in. */
-  async #isMade(table: TableSchema, index: IndexSchema, { row }: FoundEntry): Promise<boolean> {
+  /** Those that could make the entry. Null: it does not say which partition it is in. */
+  async #rowsOf(table: TableSchema, { row }: FoundEntry): Promise<Row[] | null> {
     const { token, key, clustering } = decodeEntry(row.clustering)
-    if (key.length === 0) return true
-    let found = false
+    if (key.length === 0) return null
     const rows: Row[] = []
     await this.#options.store().read(
       {
@@ -140,12 +151,7 @@ export class IndexSweeper {
       },
       new RowCollector((merged) => void rows.push(merged)),
     )
-    const form = table.keyForms.clustering
-    const entry = form === null ? row.clustering : formedEntry(row.clustering, form)
-    // Values that are equal may have other bytes: 1.5 and 1.50.
-    const isSame = (made: Row): boolean => index.table.compareClustering(made.clustering, 0, made.clustering.length, entry, 0, entry.length) === 0
-    for (const one of rows) indexEntries(table, token, key, one, (made) => void (found ||= isSame(made.row)), { index })
-    return found
+    return rows
   }
 
   async #delete(index: IndexSchema, { shardToken, shardKey, row }: FoundEntry): Promise<void> {
@@ -159,6 +165,17 @@ export class IndexSweeper {
     writer.end()
     await this.#options.store().apply(writer.out.view(), "stream", null)
   }
+}
+
+function isMade(table: TableSchema, index: IndexSchema, { row }: FoundEntry, rows: readonly Row[]): boolean {
+  const { token, key } = decodeEntry(row.clustering)
+  let found = false
+  const form = table.keyForms.clustering
+  const entry = form === null ? row.clustering : formedEntry(row.clustering, form)
+  // Values that are equal may have other bytes: 1.5 and 1.50.
+  const isSame = (made: Row): boolean => index.table.compareClustering(made.clustering, 0, made.clustering.length, entry, 0, entry.length) === 0
+  for (const one of rows) indexEntries(table, token, key, one, (made) => void (found ||= isSame(made.row)), { index })
+  return found
 }
 
 class EntryCollector implements RowSink {

@@ -9,7 +9,7 @@ afterEach(() => stops.splice(0).forEach((stop) => stop()))
 
 async function serve(access: Pick<AdminState, "token" | "isOpen">): Promise<(path: string, headers?: Record<string, string>) => Promise<number>> {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
-  const server = await startAdminHttp("127.0.0.1", 0, { ...access, ready: () => true, health: () => ({}), testing: null, metrics: () => "", control: async () => null, operations: {} as OperationParts }, log)
+  const server = await startAdminHttp("127.0.0.1", 0, { ...access, ready: () => true, health: () => ({}), testing: null, metrics: () => [], control: async () => null, operations: {} as OperationParts }, log)
   stops.push(() => server.close())
   return async (path, headers = {}) => (await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`, { headers })).status
 }

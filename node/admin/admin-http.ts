@@ -4,6 +4,8 @@ import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
 import { hostname } from "node:os"
 import { buffer, text } from "node:stream/consumers"
+import { pipeline } from "node:stream/promises"
+import { setImmediate } from "node:timers/promises"
 import type { IncomingMessage, Server, ServerResponse } from "node:http"
 import { createServer } from "../../runtime/real/http.ts"
 import type { Log } from "../log.ts"
@@ -40,7 +42,7 @@ export interface AdminState {
   readonly operations: OperationParts
   /** The operations of controls/controls.ts; null: there is no such one. */
   control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null>
-  metrics(): string
+  metrics(): Iterable<string>
 }
 
 /** Resolves with the server once it listens. */
@@ -73,7 +75,7 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
     case "/health":
       return send(response, 200, state.health())
     case "/metrics":
-      return sendText(response, 200, "text/plain; version=0.0.4; charset=utf-8", state.metrics())
+      return sendPieces(response, "text/plain; version=0.0.4; charset=utf-8", state.metrics(), log)
     case "/activity": {
       const after = Number(url.searchParams.get("after") ?? 0)
       if (Number.isNaN(after)) throw new Error("after: the sequence number of an entry is expected")
@@ -145,6 +147,16 @@ function takeFaults(request: IncomingMessage, response: ServerResponse, { testin
 
 function send(response: ServerResponse, status: number, body: object): void {
   sendText(response, status, "application/json", JSON.stringify(body) + "\n")
+}
+
+/** Each piece is made in a turn of its own, once the client has taken those before. */
+function sendPieces(response: ServerResponse, type: string, pieces: Iterable<string>, log: Log): void {
+  response.writeHead(200, { "content-type": type })
+  pipeline(async function* () {
+    for (const piece of pieces) yield await setImmediate(piece)
+  }, response).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ERR_STREAM_PREMATURE_CLOSE") log.warn(`An answer of the admin port broke off: ${String(error)}`)
+  })
 }
 
 function sendText(response: ServerResponse, status: number, type: string, text: string): void {

@@ -14,9 +14,12 @@ export const COMPACTION_CONTROLS: Controls = {
   statusautocompaction: (node, parameters) => ({
     tables: tablesOf(node, parameters).map(({ id, keyspace, name }) => ({ keyspace, table: name, isRunning: storageOf(node).compactionOptions(id).enabled })),
   }),
-  getcompactionthroughput: (node) => ({ mebibytesPerSecond: Math.round(storageOf(node).compactor.throughputBytes / MEBIBYTE) }),
+  getcompactionthroughput: (node) => {
+    const { limitBytes, throughputBytes } = storageOf(node).compactor
+    return { mebibytesPerSecond: Math.round(limitBytes / MEBIBYTE), isAuto: throughputBytes === null }
+  },
   setcompactionthroughput: (node, parameters) => {
-    storageOf(node).compactor.throughputBytes = wholeNumber(parameters, "value") * MEBIBYTE
+    storageOf(node).compactor.throughputBytes = parameters.get("value") === "auto" ? null : wholeNumber(parameters, "value") * MEBIBYTE
   },
   getcompactionthreshold: thresholds,
   setcompactionthreshold: (node, parameters) => {

@@ -13,19 +13,32 @@ export interface Family {
   readonly name: string
   readonly type: "counter" | "gauge" | "summary"
   readonly help: string
-  readonly samples: readonly Sample[]
+  readonly samples: Iterable<Sample>
   /** Of a summary: how many values there were since the start. */
-  readonly counts?: readonly Sample[]
+  readonly counts?: Iterable<Sample>
 }
 
+/** A millisecond or two. */
+const LINES_PER_PIECE = 250
 const QUANTILES = [["0.5", "p50"], ["0.75", "p75"], ["0.95", "p95"], ["0.98", "p98"], ["0.99", "p99"], ["0.999", "p999"]] as const
 
-/** `shared`: labels of every sample. */
-export function metricsText(families: readonly Family[], shared: Labels): string {
-  return families.filter(({ samples, counts = [] }) => samples.length + counts.length > 0).map((family) => {
-    const { name, type, help, samples, counts = [] } = family
-    return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${samples.map((sample) => line(name, sample, shared)).join("")}${counts.map((sample) => line(`${name}_count`, sample, shared)).join("")}`
-  }).join("")
+/** The text, in pieces of whole lines; samples are asked for as far as the piece needs them. `shared`: labels of every sample. */
+export function* metricsPieces(families: readonly Family[], shared: Labels): Generator<string> {
+  const sharedText = labelsText(shared)
+  let lines: string[] = []
+  for (const { name, type, help, samples, counts = [] } of families) {
+    let head = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
+    for (const [suffix, all] of [["", samples], ["_count", counts]] as const) {
+      for (const { labels, value } of all) {
+        lines.push(`${head}${name}${suffix}{${[...sharedText, ...labelsText(labels)].join(",")}} ${value}\n`)
+        head = ""
+        if (lines.length < LINES_PER_PIECE) continue
+        yield lines.join("")
+        lines = []
+      }
+    }
+  }
+  yield lines.join("")
 }
 
 /** The quantiles of the last minutes; `perUnit`: what a value is divided by. Nothing came: no samples, as there is nothing to draw. */
@@ -34,9 +47,8 @@ export function quantiles(labels: Labels, spread: Spread, perUnit: number): Samp
   return QUANTILES.map(([quantile, of]) => ({ labels: { ...labels, quantile }, value: spread[of] / perUnit }))
 }
 
-function line(name: string, { labels, value }: Sample, shared: Labels): string {
-  const text = Object.entries({ ...shared, ...labels }).map(([label, content]) => `${label}="${escaped(content)}"`).join(",")
-  return `${name}{${text}} ${value}\n`
+function labelsText(labels: Labels): string[] {
+  return Object.entries(labels).map(([label, content]) => `${label}="${escaped(content)}"`)
 }
 
 function escaped(text: string): string {

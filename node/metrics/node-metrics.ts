@@ -8,7 +8,7 @@ import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/fi
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
-import { type Family, type Labels, type Sample, metricsText, quantiles } from "./exposition.ts"
+import { type Family, type Labels, type Sample, metricsPieces, quantiles } from "./exposition.ts"
 import { viewStatusFamilies } from "../views/view-metrics.ts"
 
 const MICROS_PER_SECOND = 1_000_000
@@ -25,7 +25,8 @@ export interface MetricsParts {
   phi(node: number): number
 }
 
-export function nodeMetrics(parts: MetricsParts): string {
+/** The percentiles of tables are worked out as their pieces are asked for. */
+export function nodeMetrics(parts: MetricsParts): Iterable<string> {
   const { system } = parts
   const snapshot = system.snapshot()
   const self = snapshot.nodes.get(system.self)
@@ -37,11 +38,15 @@ export function nodeMetrics(parts: MetricsParts): string {
   if (system.activity !== null) {
     families.push(...requestFamilies(parts, system.activity, tables), ...tableFamilies(system, system.activity, tables), ...workFamilies(system.activity), ...viewFamilies(system, system.activity))
   }
-  return metricsText(families, shared)
+  return metricsPieces(families, shared)
 }
 
 function one(value: number, labels: Labels = {}): Sample[] {
   return [{ labels, value }]
+}
+
+function* lazySamples<T>(items: readonly T[], samplesOf: (item: T) => Sample[]): Generator<Sample> {
+  for (const item of items) yield* samplesOf(item)
 }
 
 function nodeFamilies({ system, connections, eventLoopDelay, unexpectedExceptions, pendingHintBytes }: MetricsParts): Family[] {
@@ -105,11 +110,11 @@ function tableFamilies(system: SystemSource, { local, requests, storage }: NodeA
       return histogram === undefined || histogram.count === 0 ? [] : [{ labels: { ...labels, operation }, histogram }]
     }))
     return {
-      samples: histograms.flatMap(({ labels, histogram }) => quantiles(labels, spreadOf([histogram]), MICROS_PER_SECOND)),
+      samples: lazySamples(histograms, ({ labels, histogram }) => quantiles(labels, spreadOf([histogram]), MICROS_PER_SECOND)),
       counts: histograms.map(({ labels, histogram }) => ({ labels, value: histogram.count })),
     }
   }
-  const spreads = (of: "rows" | "tombstones" | "sstables"): Sample[] => labelled.flatMap(({ table, labels }) => {
+  const spreads = (of: "rows" | "tombstones" | "sstables"): Iterable<Sample> => lazySamples(labelled, ({ table, labels }) => {
     const figures = local.of(table.id)
     return figures === null ? [] : quantiles(labels, spreadOf([figures[of]]), 1)
   })

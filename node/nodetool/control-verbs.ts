@@ -50,10 +50,10 @@ const COMPACTION: readonly Verb[] = [
       return other === undefined ? state : "partially running"
     },
   },
-  { name: "setcompactionthroughput <value>", description: "limit what compactions read, in MiB a second; 0 is no limit" },
+  { name: "setcompactionthroughput <value>", description: "limit what compactions read, in MiB a second; 0 is no limit, auto follows the backlog" },
   {
-    name: "getcompactionthroughput", description: "print that limit",
-    text: ({ mebibytesPerSecond }: { mebibytesPerSecond: number }) => `Current compaction throughput: ${mebibytesPerSecond} MiB/s`,
+    name: "getcompactionthroughput", description: "print what compactions may read now",
+    text: ({ mebibytesPerSecond, isAuto }: { mebibytesPerSecond: number; isAuto: boolean }) => `Current compaction throughput: ${mebibytesPerSecond} MiB/s${isAuto ? " (auto)" : ""}`,
   },
   { name: "setcompactionthreshold <keyspace> <table> <minthreshold> <maxthreshold>", description: "set how many SSTables are merged at once" },
   {

@@ -175,7 +175,7 @@ export function storageSettingRows(settings: StorageSettings): [string, string][
     ["commitlog_segment_size", `${settings.commitlogSegmentSizeBytes / MEBIBYTE}MiB`], ["commitlog_total_space", `${settings.commitlogTotalSpaceBytes / MEBIBYTE}MiB`],
     ["commit_failure_policy", settings.commitFailurePolicy], ["disk_failure_policy", settings.diskFailurePolicy],
     ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`], ["concurrent_compactors", `${settings.concurrentCompactors}`],
-    ["compaction_throughput", `${(settings.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES) / MEBIBYTE}MiB/s`],
+    ["compaction_throughput", `${Math.round((settings.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES) / MEBIBYTE)}MiB/s`],
     ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
     ["max_hint_window", `${settings.maxHintWindowMs}ms`], ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
     ["max_pending_view_updates", `${settings.maxPendingViewUpdates}`],

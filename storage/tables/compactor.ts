@@ -120,11 +120,15 @@ export class Compactor {
     for (const { control } of this.#running) control.stop()
   }
 
-  /** A second, of all compactions together; 0: no limit. Those that run follow a change at once. Once it is set it no longer follows the backlog. */
-  get throughputBytes(): number {
+  /** What is in force now. */
+  get limitBytes(): number {
     return this.#throttle.compactionLimitBytes
   }
-  set throughputBytes(bytes: number) {
+  /** As StoreOptions.compactionThroughputBytes. Those that run follow a change at once. */
+  get throughputBytes(): number | null {
+    return this.#throttle.compactionThroughputBytes
+  }
+  set throughputBytes(bytes: number | null) {
     this.#throttle.compactionThroughputBytes = bytes
     this.#shareThroughput()
   }
@@ -302,7 +306,7 @@ export class Compactor {
     const tasks = [...this.#running].slice(0, backgroundThreads(this.#state.options))
     const smallest = Math.min(...tasks.map(({ bytes }) => bytes))
     const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
-    const unit = this.throughputBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
+    const unit = this.limitBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
     for (const task of this.#running) task.control.bytesPerSecond = unit * weightOf(task)
   }
 

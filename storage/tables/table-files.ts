@@ -84,7 +84,7 @@ export class TableFiles {
     await this.#ingests.ingest(table, rows)
     this.#compactor.look(table)
   }
-  get compactor(): Pick<Compactor, "throughputBytes" | "interrupt"> {
+  get compactor(): Pick<Compactor, "limitBytes" | "throughputBytes" | "interrupt"> {
     return this.#compactor
   }
   runningCompactions(): RunningCompaction[] {
