@@ -29,3 +29,8 @@ export interface Clock {
   atTurnEnd(fn: () => void): void
   sleep(delayMs: number): Promise<void>
 }
+
+/** Resolves when this turn of the event loop ends: for long work that waits for nothing, so that others are served in between. */
+export function turnEnd(clock: Pick<Clock, "atTurnEnd">): Promise<void> {
+  return new Promise((resolve) => clock.atTurnEnd(resolve))
+}

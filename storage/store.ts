@@ -8,6 +8,7 @@
 // A read merges memtables and SSTables newest first, also in one stretch unless it is long (read-run.ts), after missing blocks
 // have been brought in.
 import { ofSharedState } from "../runtime/bugs.ts"
+import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type Maybe } from "../runtime/pure.ts"
 import { readUint32 } from "../data/bytes.ts"
 import type {
@@ -323,7 +324,7 @@ export class Store implements LocalStore {
 
   /** The other shares of a long read, each in a turn of its own: others are served in between. */
   async #runOn(run: ReadRun, command: ReadCommand): Promise<void> {
-    do await new Promise<void>((resolve) => this.#state.clock.atTurnEnd(resolve))
+    do await turnEnd(this.#state.clock)
     while (!this.#runShare(run, command))
     this.#idleRuns.push(run)
   }

@@ -10,7 +10,7 @@ import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
 import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { Timer } from "../../runtime/clock.ts"
+import { type Timer, turnEnd } from "../../runtime/clock.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
 import type { Coordinator } from "../requests/coordinator.ts"
@@ -112,7 +112,7 @@ export class BatchReplay {
       if (this.bytesPerSecond > 0) await this.#pace(batch)
       if (await this.#write(batch, ageMs)) this.#remove(batch.id)
       // A write that is refused at once waits for nothing: thousands of them would hold clients up for seconds.
-      await new Promise<void>((resolve) => this.#deps.clock.atTurnEnd(resolve))
+      await turnEnd(this.#deps.clock)
     }
   }
 

@@ -12,6 +12,7 @@ import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { GROUP_LEVEL } from "../../data/view-groups.ts"
+import { turnEnd } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { validateForRead } from "../cluster/consistency.ts"
@@ -81,7 +82,7 @@ export class GroupRead {
         const questions = this.#open.splice(-QUESTIONS_AT_ONCE)
         await Promise.all(questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))))
         // This node's own answers come at once: others are served in between, also when a statement reads thousands of groups.
-        await new Promise<void>((resolve) => this.#parts.deps.clock.atTurnEnd(resolve))
+        await turnEnd(this.#parts.deps.clock)
       }
     } catch (error) {
       if (error instanceof ReadFailureError) return null

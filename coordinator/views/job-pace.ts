@@ -1,5 +1,5 @@
 // Holds one node's share of a job to the pause and the rate that the metadata gives it, and estimates when it will end.
-import type { Clock } from "../../runtime/clock.ts"
+import { type Clock, turnEnd } from "../../runtime/clock.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 
 /** How soon a new rate, or the end of a pause, is noticed. */
@@ -60,7 +60,7 @@ export class JobPace {
   async rest(rows: number, goesOn: () => boolean): Promise<boolean> {
     const clock = this.#clock
     // Rows that are in memory are walked without a wait: clients must get their turn.
-    await new Promise<void>((resolve) => clock.atTurnEnd(resolve))
+    await turnEnd(clock)
     while (goesOn()) {
       const rate = this.#metadata.current().viewJobs.controls[this.#id]?.rowsPerSecond ?? this.#defaultRate
       const leftMs = rate === 0 ? 0 : this.#restedMs + (1000 * rows) / rate - clock.monotonicMs()

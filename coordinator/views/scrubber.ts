@@ -12,7 +12,7 @@
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
+import { type Clock, type Timer, turnEnd } from "../../runtime/clock.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import type { MessageRouter } from "../requests/messages.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
@@ -176,7 +176,7 @@ export class Scrubber {
       return goesOn()
     }
     // Rows that lie here are read without a wait: a whole page of them would hold clients up for 6 ms.
-    const giveWay = (): Promise<void> => new Promise((resolve) => this.#options.clock.atTurnEnd(resolve))
+    const giveWay = (): Promise<void> => turnEnd(this.#options.clock)
     for (const range of this.#options.store().scrub?.lateRanges(id) ?? []) this.#options.store().scrub?.forgetLate(id, range)
     if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, giveWay, page }))) return
     // A pass that went on from somewhere, or could not compare everything, is followed by another one.

@@ -146,7 +146,9 @@ function takeFaults(request: IncomingMessage, response: ServerResponse, { testin
 }
 
 function send(response: ServerResponse, status: number, body: object): void {
-  sendText(response, status, "application/json", JSON.stringify(body) + "\n")
+  const bytes = Buffer.from(JSON.stringify(body) + "\n")
+  response.writeHead(status, { "content-type": "application/json", "content-length": bytes.length })
+  response.end(bytes)
 }
 
 /** Each piece is made in a turn of its own, once the client has taken those before. */
@@ -157,10 +159,4 @@ function sendPieces(response: ServerResponse, type: string, pieces: Iterable<str
   }, response).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ERR_STREAM_PREMATURE_CLOSE") log.warn(`An answer of the admin port broke off: ${String(error)}`)
   })
-}
-
-function sendText(response: ServerResponse, status: number, type: string, text: string): void {
-  const bytes = Buffer.from(text)
-  response.writeHead(status, { "content-type": type, "content-length": bytes.length })
-  response.end(bytes)
 }

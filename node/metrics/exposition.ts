@@ -18,7 +18,7 @@ export interface Family {
   readonly counts?: Iterable<Sample>
 }
 
-/** A millisecond or two. */
+/** Some milliseconds of work. */
 const LINES_PER_PIECE = 250
 const QUANTILES = [["0.5", "p50"], ["0.75", "p75"], ["0.95", "p95"], ["0.98", "p98"], ["0.99", "p99"], ["0.999", "p999"]] as const
 
