@@ -2,12 +2,13 @@
 // command line's nodetool is its client. Verbs carry nodetool's names.
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
-import { type MemberParts, OperationError, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rangesToKeep, rebuild, removeNode, votersOf } from "./member-operations.ts"
+import { type MemberParts, OperationError, rangesToKeep } from "./member-operations.ts"
+import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 import type { SnapshotTable } from "../../storage/store-operations.ts"
-import { CLUSTER_REPORTS, ringTokens } from "../reports/cluster-reports.ts"
+import { CLUSTER_REPORTS } from "../reports/cluster-reports.ts"
 import { NODE_REPORTS } from "../reports/node-reports.ts"
 import type { ReportParts } from "../reports/report-parts.ts"
 import { TABLE_REPORTS } from "../reports/table-reports.ts"
@@ -29,38 +30,9 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...TABLE_REPORTS,
   ...NODE_REPORTS,
   ...VIEW_OPERATIONS,
-  status: ({ members }, parameters) => Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
-  voters: ({ members }) => ({ voters: votersOf(members) }),
-  ring: ({ members, system }, parameters) => ({ members: membersOf(members, parameters.get("keyspace")), tokens: ringTokens(system) }),
-  decommission: async ({ members }, parameters) => {
-    await decommission(members, parameters.has("force"))
-    return {}
-  },
-  removenode: async ({ members }, parameters) => {
-    await removeNode(members, parameters.get("host") ?? "")
-    return {}
-  },
+  ...RING_OPERATIONS,
   repair: (parts, parameters) => Promise.resolve(beginRepair(parts, parameters)),
   repairprogress: (parts, parameters) => Promise.resolve(repairProgress(parts, parameters)),
-  assassinate: async ({ members }, parameters) => {
-    await assassinate(members, parameters.get("address") ?? "")
-    return {}
-  },
-  rebuild: async ({ members }, parameters) => {
-    await rebuild(members, parameters.get("datacenter"), parameters.get("keyspace"))
-    return {}
-  },
-  move: async ({ members }, parameters) => ({ token: await moveToken(members, parameters.get("token") ?? "") }),
-  join: async ({ members }) => {
-    await joinRing(members)
-    return {}
-  },
-  moveprogress: ({ members }) => ({
-    members: membersOf(members, null), self: members.hostId, tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
-    blockers: blockersOf(members),
-  }),
-  drain: async ({ members }) => ({ isNew: await members.drain() }),
-  netstats: ({ members }) => Promise.resolve({ mode: members.mode(), copies: members.mover.copies }),
   cleanup: async (parts, parameters) => {
     const tables = chosenTables(parts, parameters).filter(({ kind }) => kind === "table" || kind === "view")
     for (const { id, keyspace } of tables) await parts.storage.cleanUp(id, () => rangesToKeep(parts.members, keyspace))

@@ -1,0 +1,46 @@
+// The admin port's operations on members and their ranges. They are part of the table in operations.ts.
+import { ringTokens } from "../reports/cluster-reports.ts"
+import type { ReportParts } from "../reports/report-parts.ts"
+import {
+  type MemberParts, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rebuild, removeNode, votersOf,
+} from "./member-operations.ts"
+
+interface RingParts extends Pick<ReportParts, "system"> {
+  readonly members: MemberParts
+}
+
+type Answer = Readonly<Record<string, unknown>>
+type RingOperation = (parts: RingParts, parameters: URLSearchParams) => Answer | Promise<Answer>
+
+export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
+  status: ({ members }, parameters) => Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
+  voters: ({ members }) => ({ voters: votersOf(members) }),
+  ring: ({ members, system }, parameters) => ({ members: membersOf(members, parameters.get("keyspace")), tokens: ringTokens(system) }),
+  decommission: async ({ members }, parameters) => {
+    await decommission(members, parameters.has("force"))
+    return {}
+  },
+  removenode: async ({ members }, parameters) => {
+    await removeNode(members, parameters.get("host") ?? "")
+    return {}
+  },
+  assassinate: async ({ members }, parameters) => {
+    await assassinate(members, parameters.get("address") ?? "")
+    return {}
+  },
+  rebuild: async ({ members }, parameters) => {
+    await rebuild(members, parameters.get("datacenter"), parameters.get("keyspace"))
+    return {}
+  },
+  move: async ({ members }, parameters) => ({ token: await moveToken(members, parameters.get("token") ?? "") }),
+  join: async ({ members }) => {
+    await joinRing(members)
+    return {}
+  },
+  moveprogress: ({ members }) => ({
+    members: membersOf(members, null), self: members.hostId, tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
+    blockers: blockersOf(members),
+  }),
+  drain: async ({ members }) => ({ isNew: await members.drain() }),
+  netstats: ({ members }) => Promise.resolve({ mode: members.mode(), copies: members.mover.copies }),
+}
