@@ -28,6 +28,8 @@ export interface NodeDescriptor {
   readonly nativeAddress: string
   readonly nativePort: number
   readonly releaseVersion: string
+  /** Its FEATURE_LEVEL when it joined. Absent: a release without levels. */
+  readonly featureLevel?: number
   /** Decimal text, 64-bit signed. None: the node coordinates requests and owns nothing. */
   readonly tokens: readonly string[]
   /** While it moves: the tokens that it is about to have instead. */

@@ -214,6 +214,7 @@ function wireCluster(base: Base, { self, state, unfinished }: Membership, failur
   const metadata: MetadataService = new MetadataService({
     state, ...(unfinished === undefined ? {} : { unfinished }), log: LogFile.open<Proposal>(disk, config.dataDirectory, logStart(unfinished ?? state)), run: identity.incarnation,
     router, clock, random, system: systemKeyspaces(), isAlive: (node) => heartbeats.isAlive(node), failed: failures.metadataFailed, save,
+    featureLevelOf: (node) => heartbeats.featureLevelOf(node),
     voidData: async (next, snapshot, previous) => {
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined) await takeAutoSnapshots(store.operations, metadata.state(), next, clock.nowMicros(), log)

@@ -82,6 +82,8 @@ export interface ClusterMetadata {
   reachedNewest(): Maybe<boolean>
   /** The last epoch that the node is known to have applied; 0: nothing is known. */
   appliedEpoch(node: number): Epoch
+  /** A member that is not known to have reached a FEATURE_LEVEL, or null. Members that are lost do not count. */
+  outdatedMember(level: number): NodeDescriptor | null
   subscribe(fn: (snapshot: Snapshot, previous: Snapshot) => void): Unsubscribe
 }
 

@@ -8,8 +8,10 @@
 //   u32  index     of the leader: what is committed; of others: how far their log is the leader's
 //   u32  load      KiB of tables' files on the node's disk; left out by earlier builds
 //   u32  age       of the sender's disk (disk-age.ts); missing in earlier releases
-//   u8   disk      a DISK_STATE; left out while it is spacious
+//   u8   disk      a DISK_STATE; earlier releases leave it out while the disk is spacious
+//   u8   level     the sender's FEATURE_LEVEL; missing in earlier releases
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
 import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import { BEAT_MS, type Clock, RESTING_BEAT_MS, type Timer } from "../../runtime/clock.ts"
@@ -47,6 +49,7 @@ export class Heartbeats implements Liveness {
   readonly #detector = new FailureDetector(PHI_CONVICT_THRESHOLD, HEARTBEAT_INTERVAL_MS)
   readonly #linked = new Set<number>()
   readonly #alive = new Set<number>()
+  readonly #levels = new Map<number, number>()
   /** In KiB. */
   readonly #loads = new Map<number, number>()
   /** Bytes of tables' files on this node's disk, for others to know. */
@@ -75,6 +78,7 @@ export class Heartbeats implements Liveness {
       if (payload.remaining >= 4) this.#loads.set(message.from, payload.uint32("load"))
       if (payload.remaining >= 4) events.aged(message.from, payload.uint32("age"))
       this.noteDisk(message.from, payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious)
+      this.#levels.set(message.from, payload.remaining >= 1 ? payload.uint8("level") : FEATURE_LEVEL.none)
       this.#judge(message.from)
       this.rest.heard(message.from, (message.flags & CALM) !== 0)
     })
@@ -126,8 +130,8 @@ export class Heartbeats implements Liveness {
     out.uint32(index)
     out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
     out.uint32(this.#events.age())
-    const disk = this.tightDisks.get(this.#router.self)
-    if (disk !== undefined) out.uint8(disk)
+    out.uint8(this.tightDisks.get(this.#router.self) ?? DISK_STATE.spacious)
+    out.uint8(OWN_FEATURE_LEVEL)
     for (const peer of this.#peers()) this.#router.send(peer, LANE.control)
   }
 
@@ -145,6 +149,10 @@ export class Heartbeats implements Liveness {
     if (node === this.#router.self) return this.ownLoad
     const kibibytes = this.#loads.get(node)
     return kibibytes === undefined ? null : kibibytes * 1024
+  }
+
+  featureLevelOf(node: number): number | null {
+    return this.#levels.get(node) ?? null
   }
 
   /** Suspicion that the node is down; see FailureDetector. */

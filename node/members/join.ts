@@ -9,29 +9,23 @@
 //             [ "later", reason ]
 //             [ "empty", whether it is listed first, host id ]   no member either
 //
-// And a member that starts asks whether it still is one: [ "member?", host id ], answered by
-// [ "member", metadata epoch, whether it is, the highest age of its disk that was heard of, whether it was away for too long,
-//   whether all other owners are up ].
-//
 // A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { mayBegin } from "../../coordinator/cluster/moves.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
-import { longestAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { JoinNetwork, NodeNetwork } from "../../runtime/network.ts"
-import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
+import type { NodeConfig } from "../settings/config.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
-import type { DiskAge } from "./disk-age.ts"
+import { askByAddress } from "./ask-by-address.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { Log } from "../log.ts"
-import type { Absences } from "./absences.ts"
+import { type Witness, memberAnswer } from "./member-question.ts"
 import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
 
-const QUESTION_TIMEOUT_MS = 5000
 const MAX_HOPS = 3
 const MOVING: ControlMessage = ["later", "ownership is moving already: one node joins or leaves at a time"]
 
@@ -65,7 +59,7 @@ export async function askToJoin({ config, hostId, network, hasJoined = false }: 
   const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), tokens, isFirstSeed(config), config.replace ?? "", hasJoined])
   let asked = target
   for (let hops = 0; hops < MAX_HOPS; hops++) {
-    const answer = await ask(network, asked, config.listenPort, question)
+    const answer = await askByAddress(network, asked, config.listenPort, question)
     if (typeof answer === "string") return { kind: hops === 0 ? "silent" : "later", reason: answer }
     const [kind, first, second] = answer
     if (kind === "welcome") return welcome(Number(first), String(second))
@@ -85,44 +79,6 @@ function welcome(self: number, text: string): JoinAnswer {
   }
 }
 
-async function ask(network: JoinNetwork, target: string, defaultPort: number, question: Uint8Array): Promise<ControlMessage | string> {
-  try {
-    const { address, port } = parseEndpoint(target, defaultPort)
-    return decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ?? `${target} answers nonsense`
-  } catch (error) {
-    return (error as Error).message
-  }
-}
-
-/** What a node that starts again knows of itself. */
-export interface Returning {
-  readonly hostId: string
-  readonly epoch: number
-  /** Of its disk. */
-  readonly age: number
-}
-
-export interface NotBack {
-  /** It has left the cluster, its disk is an old copy, or deletions that it has missed may be purged. */
-  readonly why: "left" | "old" | "away"
-  readonly areOthersUp: boolean
-}
-
-/**
- * Why the node may not come back, as somebody says who knows more than it. Null: nobody says so.
- * Never rejects.
- */
-export async function whyNotBack(network: JoinNetwork, { hostId, epoch, age }: Returning, targets: Iterable<string>, defaultPort: number): Promise<NotBack | null> {
-  const question = encodeControl(["member?", hostId])
-  const answers = await Promise.all(Array.from(targets, (target) => ask(network, target, defaultPort, question)))
-  const said = answers.filter((answer) => typeof answer !== "string" && answer[0] === "member")
-  const areOthersUp = said.some((answer) => answer[5] === true)
-  if (said.some((answer) => Number(answer[1]) > epoch && answer[2] === false)) return { why: "left", areOthersUp }
-  if (said.some((answer) => Number(answer[3] ?? 0) > age)) return { why: "old", areOthersUp }
-  // One node alone may have been the one that was cut off.
-  return said.filter((answer) => answer[4] === true).length * 2 > said.length ? { why: "away", areOthersUp } : null
-}
-
 /** Null: the bytes are no such question. Whoever reaches the port may send anything. */
 export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
   const control = decodeControl(bytes)
@@ -138,14 +94,12 @@ export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
 }
 
 /** What of a member answers others. */
-export interface Host {
+export interface Host extends Witness {
   readonly self: number
   readonly config: NodeConfig
   readonly network: NodeNetwork
   readonly metadata: MetadataService
   readonly heartbeats: Pick<Heartbeats, "isAlive">
-  readonly diskAge: Pick<DiskAge, "of">
-  readonly absences: Pick<Absences, "secondsOf">
   readonly ports: Pick<NodePorts, "random">
   readonly log: Log
 }
@@ -172,16 +126,6 @@ export function answerJoins(host: Host): void {
       }
     })
   })
-}
-
-function memberAnswer({ metadata, heartbeats, diskAge, absences }: Host, hostId: unknown): ControlMessage {
-  const snapshot = metadata.current()
-  const nodes = [...snapshot.nodes.values()]
-  const member = nodes.find((node) => node.hostId === hostId)
-  if (member === undefined || member.lost !== undefined) return ["member", snapshot.epoch, false, 0]
-  const isLate = member.tokens.length > 0 && absences.secondsOf(member.node) > longestAbsenceSeconds(snapshot)
-  const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node))
-  return ["member", snapshot.epoch, true, diskAge.of(member.node), isLate, areOthersUp]
 }
 
 async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {

@@ -1,4 +1,5 @@
 // What a node keeps of its membership, and what it says of itself. How it becomes a member: find-cluster.ts; who takes it in: join.ts.
+import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -58,7 +59,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
     node: config.wishedNumber ?? 0, hostId, state: "normal", dataCenter: config.dataCenter, rack: config.rack,
     listenAddress: config.broadcastAddress, listenPort: config.listenPort,
     nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config), nativePort: config.broadcastNativePort ?? config.nativePort,
-    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, tokens: [], epoch: 0,
+    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, featureLevel: OWN_FEATURE_LEVEL, tokens: [], epoch: 0,
   }
 }
 

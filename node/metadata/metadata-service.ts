@@ -11,6 +11,7 @@ import { schemaPatch } from "../../coordinator/cluster/schema-patch.ts"
 import { type MetadataState, buildSnapshot, voidsData } from "../../coordinator/cluster/snapshot.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import type { Epoch, KeyspaceSchema } from "../../data/schema.ts"
+import type { NodeDescriptor } from "../../data/topology.ts"
 import { ofSharedState } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
@@ -57,6 +58,8 @@ export interface MetadataServiceOptions {
   /** Told when the disk refuses. Throws what is a bug. */
   readonly failed: (error: unknown) => void
   readonly isAlive: (node: number) => boolean
+  /** The FEATURE_LEVEL that the node sent last; null: it was never heard. */
+  readonly featureLevelOf: (node: number) => number | null
 }
 
 export class MetadataService implements ClusterMetadata {
@@ -167,6 +170,13 @@ export class MetadataService implements ClusterMetadata {
   }
   appliedEpoch(node: number): Epoch {
     return node === this.#options.router.self ? this.#snapshot.epoch : this.#epochs.of(node)
+  }
+
+  outdatedMember(level: number): NodeDescriptor | null {
+    const { router, featureLevelOf } = this.#options
+    const isOutdated = ({ node, lost, featureLevel = 0 }: NodeDescriptor): boolean =>
+      node !== router.self && lost === undefined && (featureLevelOf(node) ?? featureLevel) < level
+    return this.#state.nodes.find(isOutdated) ?? null
   }
 
   get pulse(): RaftPulse {

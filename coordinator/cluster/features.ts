@@ -1,0 +1,18 @@
+// Feature levels tell releases apart during a rolling upgrade. Nodes send theirs in every heartbeat. A metadata change
+// that an older release would misread is proposed only when every member has reached the level that introduced it.
+import type { NodeDescriptor } from "../../data/topology.ts"
+
+export const FEATURE_LEVEL = {
+  /** Releases that send no level. */
+  none: 0,
+  /** Admission checks between nodes, aborted range movements and forced recovery. */
+  operations: 1,
+} as const
+
+/** The level of this release. */
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.operations
+
+/** The refusal of `what` while `member` runs an older release. */
+export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
+  return `${what} requires every node to be upgraded: ${listenAddress}:${listenPort} last ran an older release`
+}

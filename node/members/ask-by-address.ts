@@ -1,0 +1,16 @@
+// A question to a node that is known only by its address, outside the links between members.
+import type { JoinNetwork } from "../../runtime/network.ts"
+import { type ControlMessage, decodeControl } from "../metadata/control-message.ts"
+import { parseEndpoint } from "../settings/config.ts"
+
+const QUESTION_TIMEOUT_MS = 5000
+
+/** The answer, or the reason why there is none. Never rejects. */
+export async function askByAddress(network: JoinNetwork, target: string, defaultPort: number, question: Uint8Array): Promise<ControlMessage | string> {
+  try {
+    const { address, port } = parseEndpoint(target, defaultPort)
+    return decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ?? `${target} answers nonsense`
+  } catch (error) {
+    return (error as Error).message
+  }
+}
