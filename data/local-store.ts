@@ -6,6 +6,7 @@ import type { DirectRead, DirectSink } from "./direct-read.ts"
 import type { FlatRow } from "./flat-row.ts"
 import type { MutationWriter } from "./mutation.ts"
 import type { ReadCommand } from "./read-command.ts"
+import type { Bound } from "./range-tombstones.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import type { TableId, TableSchema } from "./schema.ts"
 import type { Token, TokenRange } from "./topology.ts"
@@ -96,6 +97,16 @@ export interface RowSink {
   /** Static row first. Return false to stop the whole read. `live`: a live row for the limits at the command's nowSeconds. */
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean
   partitionEnd(): void
+  /**
+   * Asks the store to end the read once it has examined about this many bytes, live or not, and to call `cut` then. The
+   * result can exceed it by one row, one static row and a quarter for range tombstones. Unset: no limit.
+   */
+  readonly maxBytes?: number | undefined
+  /**
+   * The last call of a read that ended at its byte limit, after `partitionEnd`. The last partition is complete up to
+   * `bound` in reading order, or entirely if that is null. See coordinator/reads/paged-read.ts for how to continue.
+   */
+  cut?(bound: Bound | null): void
 }
 
 export interface NearestRows {

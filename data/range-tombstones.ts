@@ -20,13 +20,13 @@ export function strongerDeletion(a: Deletion | null, b: Deletion | null): Deleti
   return compareDeletions(a, b) >= 0 ? a : b
 }
 
-interface Bound {
+export interface Bound {
   readonly prefix: Uint8Array
   /** -1 before the rows of the prefix, +1 behind them. */
   readonly side: number
 }
 
-function compareBounds(a: Bound, b: Bound, compare: CompareClustering): number {
+export function compareBounds(a: Bound, b: Bound, compare: CompareClustering): number {
   const order = compare(a.prefix, 0, a.prefix.length, b.prefix, 0, b.prefix.length)
   if (order !== 0) return order
   const aComponents = componentCount(a.prefix, 0, a.prefix.length)
@@ -43,10 +43,10 @@ export function compareToBound(clustering: Uint8Array, from: number, to: number,
   return compare(clustering, from, to, prefix, 0, prefix.length) || -side
 }
 
-function startBound(tombstone: RangeTombstone): Bound {
+export function startBound(tombstone: RangeTombstone): Bound {
   return { prefix: tombstone.start, side: tombstone.start.length === 0 || tombstone.startInclusive ? -1 : 1 }
 }
-function endBound(tombstone: RangeTombstone): Bound {
+export function endBound(tombstone: RangeTombstone): Bound {
   return { prefix: tombstone.end, side: tombstone.end.length === 0 || tombstone.endInclusive ? 1 : -1 }
 }
 
@@ -174,10 +174,10 @@ interface Slice {
   readonly endInclusive: boolean
 }
 
-function sliceStart(slice: Slice): Bound {
+export function sliceStart(slice: Slice): Bound {
   return { prefix: slice.start, side: slice.start.length === 0 || slice.startInclusive ? -1 : 1 }
 }
-function sliceEnd(slice: Slice): Bound {
+export function sliceEnd(slice: Slice): Bound {
   return { prefix: slice.end, side: slice.end.length === 0 || slice.endInclusive ? 1 : -1 }
 }
 
