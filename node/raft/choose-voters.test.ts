@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import type { NodeDescriptor } from "../../data/topology.ts"
+import type { NodeDescriptor, NodeState } from "../../data/topology.ts"
 import { GONE_MS, chooseVoters } from "./choose-voters.ts"
 
 /** Racks by node from 1 on; who is gone and for how long; who lags. */
@@ -21,6 +21,21 @@ test.each([
   ["one that is away for long gives it away", [1, 2, 3], "abcd", { 2: GONE_MS + 1 }, [], [1, 3]],
   ["but not when nobody can take it", [1, 2, 3], "abc", { 2: GONE_MS + 1 }, [], null],
   ["one that is no member has none", [1, 2, 3], "a-cd", {}, [], [1, 3]],
+  ["a vote moves to a rack that has none: added first", [1, 2, 3], "aabc", {}, [], [1, 2, 3, 4]],
+  ["then removed from the crowded rack, but not from the leader", [1, 2, 3, 4], "aabc", {}, [], [1, 3, 4]],
+  ["it does not move while another voter is down", [1, 2, 3], "aabc", { 3: 10 }, [], null],
+  ["nor to a node that is down", [1, 2, 3], "aabc", { 4: 10 }, [], null],
+  ["if the new voter goes down meanwhile, the move is undone", [1, 2, 3, 4], "aabc", { 4: 10 }, [], [1, 2, 3]],
+  ["three voters where five would put a majority on one rack", [1, 4, 5], "aaabc", {}, [], null],
 ] as const)("%s", (_what, voters, racks, goneMs, lagging, expected) => {
   expect(choose(voters, racks, goneMs, lagging)).toEqual(expected)
+})
+
+test("a joining node does not take the vote of a healthy voter", () => {
+  const choice = (last: NodeState): readonly number[] | null => {
+    const members = [..."aabc"].map((rack, index) =>
+      ({ node: index + 1, dataCenter: "dc1", rack, state: rack === "c" ? last : "normal" }) as NodeDescriptor)
+    return chooseVoters({ self: 1, voters: [1, 2, 3], members, goneMs: () => 0, isCaughtUp: () => true })
+  }
+  expect([choice("joining"), choice("normal")]).toEqual([null, [1, 2, 3, 4]])
 })

@@ -1,46 +1,159 @@
-// Who votes on the metadata log: one member, or three, or five, as there are members, spread over data centres and racks. Two would need each other
-// and four any three, so that an even number is only passed through.
+// Chooses the voters of the metadata log: one, three or five members, spread over data centres and then over racks.
+//
+// The leader calls `chooseVoters` whenever the last change of voters is committed. It computes the best set of voters
+// and takes one step towards it: Raft is safe only if voters are added or removed one at a time. An even number of
+// voters tolerates no more failures than one voter fewer, so it is only passed through.
+//
+// Among equally good sets the best is the one closest to the current voters. Every step therefore shortens the way,
+// and the voters stop changing when the members do. The leader keeps its own vote, so rebalancing causes no election.
 import type { NodeDescriptor } from "../../data/topology.ts"
 
 const MAX_VOTERS = 5
-/** A voter that is away for longer gives its vote to another member. */
+/** A voter that is down for longer gives its vote to another member. */
 export const GONE_MS = 300_000
 
 export interface Electorate {
+  /** The leader. */
   readonly self: number
   readonly voters: readonly number[]
   readonly members: readonly NodeDescriptor[]
-  /** How long the node has not been heard of; 0: it is up. */
+  /** Some member may run a release that, as leader, always grows to five voters, and would undo a choice of three. */
+  readonly hasOutdatedMember?: boolean
+  /** How long the node has been silent; 0: it is up. */
   goneMs(node: number): number
-  /** The node has the whole log, nearly. */
+  /** The node has nearly the whole log. */
   isCaughtUp(node: number): boolean
 }
 
-/** A voter that is about to leave, and without which the others are no majority. It hands its vote over while it is still a member. */
+/** A failure domain: whether two members are lost together. */
+type Domain = (a: NodeDescriptor, b: NodeDescriptor) => boolean
+
+const sameDataCenter: Domain = (a, b) => a.dataCenter === b.dataCenter
+const sameRack: Domain = (a, b) => a.dataCenter === b.dataCenter && a.rack === b.rack
+const sameNode: Domain = (a, b) => a.node === b.node
+
+/** A leaving voter without which the others are no majority. It hands its vote over while it is still a member. */
 export function neededLeaver(voters: readonly number[], members: readonly NodeDescriptor[]): number | undefined {
-  return voters.length > 2 ? undefined : members.find(({ node, state }) => state === "leaving" && voters.includes(node))?.node
+  if (voters.length > 2) return undefined
+  return members.find(({ node, state }) => state === "leaving" && voters.includes(node))?.node
 }
 
-/** The voters after the next change, which adds or removes one; null: all is as it should be, or must wait. */
-export function chooseVoters({ self, voters, members, goneMs, isCaughtUp }: Electorate): readonly number[] | null {
-  const without = (node: number): readonly number[] => voters.filter((other) => other !== node)
+/** The voters after the next change, which adds or removes one; null: nothing is to be changed now. */
+export function chooseVoters(electorate: Electorate): readonly number[] | null {
+  const { voters, members } = electorate
   const removed = voters.find((voter) => !members.some(({ node }) => node === voter))
-  if (removed !== undefined) return without(removed)
-  const isReady = ({ node, state }: NodeDescriptor): boolean => !voters.includes(node) && state !== "leaving" && goneMs(node) === 0 && isCaughtUp(node)
-  const candidates = members.filter(isReady)
+  if (removed !== undefined) return without(voters, removed)
   const leaving = neededLeaver(voters, members)
-  if (leaving !== undefined) return voters.length > 1 ? without(leaving) : candidates[0] === undefined ? null : [leaving, candidates[0].node]
-  const gone = voters.find((voter) => voter !== self && goneMs(voter) > GONE_MS)
-  if (gone !== undefined && candidates.length > 0) return without(gone)
-  const wanted = Math.min(MAX_VOTERS, members.length - 1 + (members.length % 2))
-  if (voters.length > wanted) return without(voters.findLast((voter) => voter !== self) as number)
-  if (voters.length === wanted) return null
-  if (candidates.length < 1 + (voters.length % 2)) {
-    // The one that was to make it three is gone again: two are worse than one.
-    return voters.length % 2 === 0 ? without(voters.findLast((voter) => voter !== self) as number) : null
+  return leaving === undefined ? stepTowards(bestVoters(electorate), electorate) : handOver(leaving, electorate)
+}
+
+function handOver(leaving: number, electorate: Electorate): readonly number[] | null {
+  const { voters, members } = electorate
+  const others = members.filter(({ node }) => node !== leaving)
+  if (voters.length > 1) {
+    const isTaken = others.some((member) => voters.includes(member.node) && isHealthy(member, electorate))
+    return isTaken ? without(voters, leaving) : null
   }
-  const placesOf = (place: (node: NodeDescriptor) => string, node: NodeDescriptor): number => members.filter((other) => voters.includes(other.node) && place(other) === place(node)).length
-  const crowding = (node: NodeDescriptor): number => placesOf(({ dataCenter }) => dataCenter, node) * MAX_VOTERS + placesOf(({ dataCenter, rack }) => `${dataCenter}/${rack}`, node)
-  const [best] = candidates.sort((a, b) => crowding(a) - crowding(b) || a.node - b.node)
-  return best === undefined ? null : [...voters, best.node]
+  // The successor will be the only voter, and a join may be aborted.
+  const hasNormal = others.some(({ state, lost }) => state === "normal" && lost === undefined)
+  const successor = others.find((member) => isCandidate(member, electorate) && !(hasNormal && isJoining(member)))
+  return successor === undefined ? null : [leaving, successor.node]
+}
+
+function stepTowards(best: readonly NodeDescriptor[], electorate: Electorate): readonly number[] | null {
+  const { voters, members } = electorate
+  const current = members.filter(({ node }) => voters.includes(node))
+  const surplus = current.filter((member) => !best.includes(member))
+  // Removing a voter that is down never weakens the majority, so it comes first.
+  const down = surplus.find((member) => !isUp(member, electorate))
+  if (down !== undefined) return without(voters, down.node)
+  // Taking the vote from a live voter can wait until all voters that stay are healthy.
+  const isOdd = voters.length % 2 === 1
+  if (isOdd && surplus.length > 0 && !best.every((member) => isHealthy(member, electorate))) return null
+  // A vote moves by adding first: the cluster tolerates as many failures in between as before.
+  const missing = best.find((member) => !current.includes(member))
+  if (missing !== undefined && voters.length <= best.length) return [...voters, missing.node]
+  if (surplus.length === 0) return null
+  return without(voters, lowest(surplus, (member) => crowding(member, current).map((count) => -count)).node)
+}
+
+function bestVoters(electorate: Electorate): readonly NodeDescriptor[] {
+  const { self, voters, members, goneMs } = electorate
+  // In the middle of a change, a voter that has just gone down is the one to drop.
+  const limitMs = voters.length % 2 === 0 ? 0 : GONE_MS
+  const isGone = ({ node, lost }: NodeDescriptor): boolean =>
+    node !== self && (lost !== undefined || goneMs(node) > limitMs)
+  const current = members.filter(({ node }) => voters.includes(node))
+  const candidates = members.filter((member) => isCandidate(member, electorate))
+  // A join may fail. So at most one joining node is given a vote, and only one that no other member can take.
+  const joining = current.some(isJoining) ? [] : candidates.filter(isJoining).slice(0, 1)
+  const eligible = [...current, ...candidates.filter((member) => !isJoining(member)), ...joining]
+  // Voters that are gone keep the votes that no other member can take, but the set does not grow on their account.
+  const live = eligible.filter((member) => !isGone(member)).length
+  const size = oddAtMost(Math.min(MAX_VOTERS, eligible.length, Math.max(live, voters.length + 1)))
+  const chosen: NodeDescriptor[] = []
+  const cost = (member: NodeDescriptor): number[] => [
+    Number(member.node !== self), Number(isGone(member)), Number(isJoining(member)), ...crowding(member, chosen),
+    Number(!current.includes(member)), Number(!isUp(member, electorate)), member.node,
+  ]
+  while (chosen.length < size) chosen.push(lowest(eligible.filter((member) => !chosen.includes(member)), cost))
+  if (size < MAX_VOTERS || electorate.hasOutdatedMember === true) return chosen
+  // With data centres or racks of 3, 1 and 1 nodes, only three voters survive the loss of the first.
+  const three = chosen.slice(0, 3)
+  const risks = (set: readonly NodeDescriptor[]): number[] =>
+    [sameDataCenter, sameRack, sameNode].map((domain) => Number(!survivesLossOfAny(domain, set, isGone)))
+  return lowest([chosen, three], risks)
+}
+
+function survivesLossOfAny(
+  domain: Domain,
+  voters: readonly NodeDescriptor[],
+  isGone: (member: NodeDescriptor) => boolean,
+): boolean {
+  const live = voters.filter((member) => !isGone(member))
+  return live.every((member) => (live.length - countIn(domain, member, live)) * 2 > voters.length)
+}
+
+/** How many of `voters` are in the member's data centre, and how many in its rack. */
+function crowding(member: NodeDescriptor, voters: readonly NodeDescriptor[]): number[] {
+  return [countIn(sameDataCenter, member, voters), countIn(sameRack, member, voters)]
+}
+
+function countIn(domain: Domain, member: NodeDescriptor, voters: readonly NodeDescriptor[]): number {
+  return voters.reduce((count, voter) => count + Number(domain(voter, member)), 0)
+}
+
+function isCandidate(member: NodeDescriptor, electorate: Electorate): boolean {
+  const { node, state } = member
+  return !electorate.voters.includes(node) && state !== "leaving" && state !== "left" && isHealthy(member, electorate)
+}
+
+function isHealthy(member: NodeDescriptor, electorate: Electorate): boolean {
+  return member.node === electorate.self || (isUp(member, electorate) && electorate.isCaughtUp(member.node))
+}
+
+function isUp({ node, lost }: NodeDescriptor, { goneMs }: Electorate): boolean {
+  return lost === undefined && goneMs(node) === 0
+}
+
+function isJoining({ state }: NodeDescriptor): boolean {
+  return state === "joining"
+}
+
+function without(voters: readonly number[], node: number): readonly number[] {
+  return voters.filter((other) => other !== node)
+}
+
+function oddAtMost(count: number): number {
+  return count - 1 + (count % 2)
+}
+
+/** The first item of the lowest cost; costs are compared element by element. REQUIRES: there is an item. */
+function lowest<T>(items: readonly T[], costOf: (item: T) => readonly number[]): T {
+  const isLower = (a: readonly number[], b: readonly number[]): boolean => {
+    const at = a.findIndex((value, index) => value !== b[index])
+    return at >= 0 && (a[at] as number) < (b[at] as number)
+  }
+  const costed = items.map((item) => ({ item, cost: costOf(item) }))
+  return costed.reduce((best, next) => (isLower(next.cost, best.cost) ? next : best)).item
 }

@@ -1,0 +1,108 @@
+// chooseVoters over random clusters and from any set of voters: every step is safe, the steps end, and the result
+// tolerates what the best set found by exhaustive search tolerates.
+import { expect, test } from "vitest"
+import type { NodeDescriptor } from "../../data/topology.ts"
+import type { Random } from "../../runtime/random.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { type Electorate, GONE_MS, chooseVoters } from "./choose-voters.ts"
+
+const SEEDS = 3000
+const MOST_STEPS = 14
+const DOMAINS = [
+  ({ dataCenter }: NodeDescriptor): string => dataCenter,
+  ({ dataCenter, rack }: NodeDescriptor): string => `${dataCenter}/${rack}`,
+] as const
+
+function draw(random: Random, hasFaults: boolean): Electorate {
+  const [dataCenters, racks] = [1 + random.below(4), 1 + random.below(4)]
+  const skewed = (count: number): number => Math.min(random.below(count), random.below(count + 1))
+  const isFaulty = (): boolean => hasFaults && random.below(8) === 0
+  const members = Array.from({ length: 1 + random.below(10) }, (_, index) => ({
+    node: index + 1, dataCenter: `dc${skewed(dataCenters)}`, rack: `rack${skewed(racks)}`,
+    state: isFaulty() ? "joining" : isFaulty() ? "leaving" : "normal",
+    ...(index > 0 && isFaulty() ? { lost: "remove" } : {}),
+  }) as Partial<NodeDescriptor> as NodeDescriptor)
+  const goneMs = members.map(({ node }) => (node === 1 ? 0 : isFaulty() ? 10 : isFaulty() ? GONE_MS + 1 : 0))
+  const isLagging = members.map(({ node }) => node !== 1 && isFaulty())
+  const others = members.slice(1).map(({ node }) => node).filter(() => random.below(2) === 0)
+  return {
+    self: 1, voters: [1, ...others.slice(0, random.below(6))], members, hasOutdatedMember: isFaulty(),
+    goneMs: (node) => goneMs[node - 1] ?? 0, isCaughtUp: (node) => isLagging[node - 1] !== true,
+  }
+}
+
+function memberOf({ members }: Electorate, node: number): NodeDescriptor {
+  return members[node - 1] as NodeDescriptor
+}
+
+function hasMajority(electorate: Electorate, voters: readonly number[]): boolean {
+  const up = voters.filter((node) => electorate.goneMs(node) === 0 && memberOf(electorate, node).lost === undefined)
+  return up.length * 2 > voters.length
+}
+
+/** The voters when no change is left. Checks every step. */
+function settle(start: Electorate, seed: number): readonly number[] {
+  let { voters, self } = start
+  for (let step = 0; step <= MOST_STEPS; step++) {
+    const next = chooseVoters({ ...start, voters, self })
+    if (next === null) return voters
+    const before = voters
+    const what = `seed ${seed}: ${before.join()} to ${next.join()}`
+    const added = next.filter((node) => !before.includes(node))
+    expect(added.length + before.filter((node) => !next.includes(node)).length, what).toBe(1)
+    expect(hasMajority(start, next), what).toBe(true)
+    for (const node of added) {
+      const { lost, state } = memberOf(start, node)
+      expect([start.goneMs(node), start.isCaughtUp(node), lost], what).toEqual([0, true, undefined])
+      expect(state, what).not.toBe("leaving")
+      if (state !== "joining" || before.length === 1) continue
+      expect(before.map((voter) => memberOf(start, voter).state), what).not.toContain("joining")
+    }
+    if (!next.includes(self)) {
+      expect(memberOf(start, self).state, what).toBe("leaving")
+      self = next[0] as number
+    }
+    voters = next
+  }
+  throw new Error(`seed ${seed}: the voters keep changing`)
+}
+
+/** Whether the loss of any data centre leaves a majority, the same for racks, and the number of voters. */
+function tolerance(voters: readonly NodeDescriptor[]): string {
+  const survives = DOMAINS.map((domain) =>
+    voters.every((lost) => voters.filter((voter) => domain(voter) !== domain(lost)).length * 2 > voters.length))
+  return `${survives.map(Number).join("")}${voters.length}`
+}
+
+function bestTolerance(members: readonly NodeDescriptor[]): string | undefined {
+  const sets = members.reduce<NodeDescriptor[][]>((all, member) => all.flatMap((set) => [set, [...set, member]]), [[]])
+  return sets.filter(({ length }) => [1, 3, 5].includes(length)).map(tolerance).sort().at(-1)
+}
+
+test("with members down, lost, lagging, joining and leaving, each step keeps a majority and the steps end", () => {
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const electorate = draw(new SimulatedRandom(seed), true)
+    if (hasMajority(electorate, electorate.voters)) settle(electorate, seed)
+  }
+})
+
+test("a healthy cluster ends with the most tolerant voters, and no other leader changes them", () => {
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const electorate = draw(new SimulatedRandom(seed), false)
+    const voters = settle(electorate, seed)
+    const found = tolerance(voters.map((node) => memberOf(electorate, node)))
+    expect(found, `seed ${seed}`).toBe(bestTolerance(electorate.members))
+    DOMAINS.forEach((domain, index) => {
+      if (new Set(electorate.members.map(domain)).size >= 3) expect(found[index], `seed ${seed}`).toBe("1")
+    })
+    for (const self of voters) expect(chooseVoters({ ...electorate, voters, self }), `seed ${seed}`).toBeNull()
+  }
+})
+
+test("beside an older release the number of voters is the one that it insists on, so it changes nothing", () => {
+  for (let seed = 0; seed < SEEDS; seed++) {
+    const electorate = { ...draw(new SimulatedRandom(seed), false), hasOutdatedMember: true }
+    const { length } = electorate.members
+    expect(settle(electorate, seed).length, `seed ${seed}`).toBe(length >= 5 ? 5 : length >= 3 ? 3 : 1)
+  }
+})
