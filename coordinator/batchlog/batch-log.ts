@@ -55,7 +55,7 @@ export class BatchLog {
     this.#coordinator = coordinator
     this.#kept = kept
     this.#ids = new TimeUuids(deps.clock, deps.random.child("batch log"))
-    this.replay = new BatchReplay(deps, view, coordinator, kept, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
+    this.replay = new BatchReplay(deps, view, writes, kept, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
   }
 
   stop(): void {

@@ -4,19 +4,24 @@
 // system.batches now and then (kept-batches.ts says where). Such a batch is written again, with its own timestamps and epoch, and removed when
 // quorums of replicas have it. Some are at work at a time, so that those whose replicas are away hold up nobody.
 //
+// A mutation that lacks a quorum still goes to its live replicas, so that the batch is whole for every read that can
+// succeed. The batch stays, and is tried again when a node comes up or the metadata changes.
+//
 // What is void by then is left out: updates of tables that were dropped, or truncated since. So are those whose tombstones
 // might be purged already (gc_grace_seconds).
-import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
-import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
+import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import { type Timer, turnEnd } from "../../runtime/clock.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
-import { ballotOfUuid } from "../paxos/ballot.ts"
-import type { Coordinator } from "../requests/coordinator.ts"
+import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
+import { VERB } from "../requests/messages.ts"
 import { isVoid } from "../writes/local-writes.ts"
+import type { WritePath } from "../writes/write-path.ts"
 import { BatchSink, type LoggedBatch, batchCommand, batchesCommand } from "./batch-rows.ts"
 import type { KeptBatches } from "./kept-batches.ts"
 
@@ -24,8 +29,11 @@ const INTERVAL_MS = 10_000
 const PAGE = 100
 const AT_A_TIME = 16
 const MIN_GRACE_SECONDS = 60
+const MAX_REMEMBERED = 10_000
 /** For the log. */
 const DOING = "batches whose coordinator is gone"
+
+type Outcome = "done" | "at live replicas" | "failed"
 
 export class BatchReplay {
   /** Of what is written again; 0: no limit. */
@@ -34,20 +42,22 @@ export class BatchReplay {
   #nextMs = 0
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
-  readonly #coordinator: Coordinator
+  readonly #writes: WritePath
   readonly #kept: KeptBatches
   readonly #isAtWork: (id: Buffer) => boolean
   readonly #remove: (id: Buffer) => void
+  /** Batches that all their live replicas have, each with the `#liveMembers` of that time. */
+  readonly #sentToLive = new Map<string, string>()
   #timer: Timer | null = null
   #stopped = false
 
   /** `isAtWork`: this node is the batch's coordinator, and not done with it. `remove`: from this node's log. */
   constructor(
-    deps: CoordinatorDeps, view: ClusterView, coordinator: Coordinator, kept: KeptBatches, isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void,
+    deps: CoordinatorDeps, view: ClusterView, writes: WritePath, kept: KeptBatches, isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void,
   ) {
     this.#deps = deps
     this.#view = view
-    this.#coordinator = coordinator
+    this.#writes = writes
     this.#kept = kept
     this.#isAtWork = isAtWork
     this.#remove = remove
@@ -108,19 +118,19 @@ export class BatchReplay {
     for (const batch of batches) {
       if (this.#stopped) return
       if (!this.#isOverdue(batch.id)) continue
-      const ageMs = this.#ageMs(batch.id)
       if (this.bytesPerSecond > 0) await this.#pace(batch)
-      if (await this.#write(batch, ageMs)) this.#remove(batch.id)
+      if (await this.#write(batch)) this.#remove(batch.id)
       // A write that is refused at once waits for nothing: thousands of them would hold clients up for seconds.
       await turnEnd(this.#deps.clock)
     }
   }
 
   #isOverdue(id: Buffer): boolean {
-    return this.#ageMs(id) >= 2 * this.#deps.timeouts.writeMs && !this.#isAtWork(id)
+    // A batch from the future was written by a wrong clock. It must not wait for that time to come.
+    return Math.abs(this.#ageMs(id)) >= 2 * this.#deps.timeouts.writeMs && !this.#isAtWork(id)
   }
   #ageMs(id: Buffer): number {
-    return (this.#deps.clock.nowMicros() - ballotOfUuid(id).micros) / 1000
+    return (this.#deps.clock.nowMicros() - this.#kept.writtenAtMicros(id)) / 1000
   }
 
   #pace({ mutations }: LoggedBatch): Promise<void> {
@@ -131,24 +141,56 @@ export class BatchReplay {
   }
 
   /** True when every mutation that still counts is at quorums of its replicas. */
-  async #write(batch: LoggedBatch, ageMs: number): Promise<boolean> {
-    const writes: Promise<boolean>[] = []
+  async #write(batch: LoggedBatch): Promise<boolean> {
+    const name = batch.id.toString("latin1")
+    const members = this.#liveMembers()
+    if (this.#sentToLive.get(name) === members && this.#ageMs(batch.id) < this.#longestLifeMs(batch)) return false
+    this.#sentToLive.delete(name)
+    const outcomes = await Promise.all(batch.mutations.map((mutation) => this.#writeOne(batch, mutation)))
+    if (outcomes.every((outcome) => outcome === "done")) return true
+    if (!outcomes.includes("failed") && this.#sentToLive.size < MAX_REMEMBERED) this.#sentToLive.set(name, members)
+    return false
+  }
+
+  async #writeOne({ id, epoch }: LoggedBatch, mutation: Buffer): Promise<Outcome> {
     const snapshot = this.#view.snapshot()
-    for (const mutation of batch.mutations) {
-      const kept = keepUpdates(mutation, (id) => {
-        const graceSeconds = snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0
-        return !isVoid(id, batch.epoch, snapshot) && ageMs / 1000 < Math.max(graceSeconds, MIN_GRACE_SECONDS)
-      })
-      const keyspace = kept === null ? undefined : snapshot.schema.tableById(firstTable(kept))?.keyspace
-      if (kept === null || keyspace === undefined) continue
-      writes.push(new Promise((resolve) => {
-        const done = (error: RequestError | null): void => {
-          reportUnexpected(error, this.#deps.reportBug, DOING)
-          resolve(error === null)
-        }
-        this.#coordinator.write(keyspace, kept, 1, CONSISTENCY.quorum, "BATCH", { done }, batch.epoch)
-      }))
+    const ageMs = this.#ageMs(id)
+    const kept = keepUpdates(mutation, (table) => !isVoid(table, epoch, snapshot) && ageMs < this.#lifeMs(table))
+    const keyspace = kept === null ? undefined : snapshot.schema.tableById(firstTable(kept))?.keyspace
+    if (kept === null || keyspace === undefined) return "done"
+    if (this.#writes.unavailable(keyspace, kept, CONSISTENCY.quorum) === null) {
+      const writtenAtSeconds = this.#kept.writtenAtMicros(id) / 1e6
+      const isWritten = await this.#succeeds((completion) =>
+        this.#writes.replay(keyspace, kept, CONSISTENCY.quorum, "BATCH", completion, epoch, writtenAtSeconds))
+      return isWritten ? "done" : "failed"
     }
-    return (await Promise.all(writes)).every((succeeded) => succeeded)
+    // No hints: the batch itself is kept for the replicas that are down.
+    const { write } = snapshot.placement(keyspace, mutationTokenHigh(kept), mutationTokenLow(kept))
+    const sent = write.filter((node) => this.#view.isAlive(node)).map((node) =>
+      this.#succeeds((completion) => this.#writes.deliver(VERB.write, keyspace, kept, epoch, node, completion)))
+    return (await Promise.all(sent)).includes(false) ? "failed" : "at live replicas"
+  }
+
+  #succeeds(start: (completion: Completion) => void): Promise<boolean> {
+    return new Promise((resolve) => start({
+      done: (error) => {
+        reportUnexpected(error, this.#deps.reportBug, DOING)
+        resolve(error === null)
+      },
+    }))
+  }
+
+  /** Changes whenever a batch might reach other replicas than before. */
+  #liveMembers(): string {
+    const { epoch, nodes } = this.#view.snapshot()
+    return `${epoch}: ${[...nodes.keys()].filter((node) => this.#view.isAlive(node)).join()}`
+  }
+
+  #lifeMs(table: TableId): number {
+    const graceSeconds = this.#view.snapshot().schema.tableById(table)?.options.gcGraceSeconds ?? 0
+    return 1000 * Math.max(graceSeconds, MIN_GRACE_SECONDS)
+  }
+  #longestLifeMs({ mutations }: LoggedBatch): number {
+    return mutations.flatMap((mutation) => tablesOf(mutation)).reduce((ms, id) => Math.max(ms, this.#lifeMs(id)), 0)
   }
 }

@@ -4,6 +4,7 @@
 // INVARIANT: a live row whose write has ended is among the ids, or there is doubt, or a look is under way that will see it.
 import { mutationKey } from "../../data/mutation.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
+import { ballotOfUuid } from "../paxos/ballot.ts"
 import { isRemoval } from "./batch-rows.ts"
 
 /** With more the whole table is looked at. They are gone through in one turn. */
@@ -11,19 +12,27 @@ const MOST_IDS = 10_000
 
 export class KeptBatches {
   readonly #ids = new Set<string>()
+  /** When batches came from their coordinators, by this node's clock. The time in an id is from another clock. */
+  readonly #arrivals = new Map<string, number>()
   /** At first for what the table had at the start. */
   #isInDoubt = true
 
-  /** Calls `apply`, which writes a row or its removal to this node's table, and returns or throws what that does. */
-  around(mutation: Buffer, apply: () => Maybe<boolean>): Maybe<boolean> {
+  /**
+   * Calls `apply`, which writes a row or its removal to this node's table, and returns or throws what that does.
+   * `arrivalMicros` is null for an imported row, which may be of any age.
+   */
+  around(mutation: Buffer, apply: () => Maybe<boolean>, arrivalMicros: number | null = null): Maybe<boolean> {
     const id = mutationKey(mutation).toString("latin1")
     const removes = isRemoval(mutation)
     // Now, since the row may be there long before its write ends; and then, since a look may have come too early for it.
     if (!removes) this.#add(id)
+    if (!removes && arrivalMicros !== null && this.#arrivals.size < MOST_IDS) this.#arrivals.set(id, arrivalMicros)
     // A write that fails may have left its row, and a removal that fails its batch.
     const ended = (isApplied: boolean): boolean => {
-      if (isApplied && removes) this.#ids.delete(id)
-      else this.#add(id)
+      if (isApplied && removes) {
+        this.#ids.delete(id)
+        this.#arrivals.delete(id)
+      } else this.#add(id)
       return isApplied
     }
     const failed = (error: unknown): never => {
@@ -37,6 +46,11 @@ export class KeptBatches {
       return failed(error)
     }
     return isPromise(applied) ? applied.then(ended, failed) : ended(applied)
+  }
+
+  /** When the batch was written: by this node's clock if this process saw it arrive, else by its coordinator's. */
+  writtenAtMicros(id: Buffer): number {
+    return this.#arrivals.get(id.toString("latin1")) ?? ballotOfUuid(id).micros
   }
 
   /** A look meets the row at this moment. */

@@ -33,8 +33,13 @@ const AT_A_TIME = 64
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 
-/** Gives one hint to its peer; completes when the peer has it, or with what became of it. */
-export type DeliverHint = (keyspace: string, mutation: Buffer, madeAt: Epoch, to: NodeId, completion: Completion) => void
+/**
+ * Gives one hint to its peer; completes when the peer has it, or with what became of it. If the hint goes to other
+ * owners instead, the hints that this makes keep `writtenAtSeconds`.
+ */
+export type DeliverHint = (
+  keyspace: string, mutation: Buffer, madeAt: Epoch, to: NodeId, completion: Completion, writtenAtSeconds: number,
+) => void
 
 export interface HintDeliveryOptions {
   readonly disk: Disk
@@ -144,7 +149,10 @@ export class HintDelivery {
     const mutation = keepUpdates(hint.mutation, (id) => !isVoid(id, hint.madeAt, snapshot) && ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0))
     const keyspace = mutation === null ? undefined : snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (mutation === null || keyspace === undefined) return null
-    return new Promise((resolve) => deliver(keyspace, mutation, hint.madeAt, to, { done: (error) => resolve(answerOf(error)) }))
+    return new Promise((resolve) => {
+      const completion: Completion = { done: (error) => resolve(answerOf(error)) }
+      deliver(keyspace, mutation, hint.madeAt, to, completion, hint.writtenAtSeconds)
+    })
   }
 
   /** What was refused goes behind everything else, before its file goes: nothing may get lost between the two. */

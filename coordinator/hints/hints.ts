@@ -92,13 +92,13 @@ export class Hints implements HintSink {
     }
   }
 
-  add(node: NodeId, mutation: Buffer, madeAt: Epoch): boolean {
+  add(node: NodeId, mutation: Buffer, madeAt: Epoch, writtenAtSeconds = Infinity): boolean {
     const { clock, maxBytesPerPeer = MAX_BYTES_PER_PEER, maxWindowMs = MAX_WINDOW_MS } = this.#options
     if (this.#stopped || !this.isEnabled) return false
     const peer = this.#peer(node)
     const nowMicros = clock.nowMicros()
     if (peer.bytes + mutation.length > maxBytesPerPeer || nowMicros - Math.max(peer.oldestMicros, peer.heardAtMicros) > maxWindowMs * 1000) return false
-    peer.append(mutation, madeAt, Math.floor(nowMicros / 1_000_000))
+    peer.append(mutation, madeAt, Math.max(0, Math.floor(Math.min(writtenAtSeconds, nowMicros / 1_000_000))))
     if (this.#dirty.size === 0) clock.atTurnEnd(() => this.writeOut())
     this.#dirty.add(peer)
     return true

@@ -34,8 +34,11 @@ export const DEFAULT_TIMEOUTS: CoordinatorTimeouts = { readMs: 5_000, rangeMs: 1
 
 /** Keeps mutations for replicas that did not get them. */
 export interface HintSink {
-  /** Copies the mutation, made at `madeAt`. False: not kept (over its bound, or the peer has been away for too long). */
-  add(node: NodeId, mutation: Buffer, madeAt: Epoch): boolean
+  /**
+   * Copies the mutation, made at `madeAt`. False: not kept (over its bound, or the peer has been away for too long).
+   * `writtenAtSeconds` is when the mutation was first written, if that was not just now. The hint's age counts from it.
+   */
+  add(node: NodeId, mutation: Buffer, madeAt: Epoch, writtenAtSeconds?: number): boolean
   /**
    * Hands what was added to the operating system, and where acknowledgements wait for the disk to that, before it returns or resolves:
    * an acknowledgement at ANY rests on it. False: something could not be kept.

@@ -22,7 +22,7 @@ export function isVoid(table: TableId, madeAt: Epoch, snapshot: Snapshot): boole
 
 /** Is told of the writes to system.batches. */
 export interface BatchWatcher {
-  around(mutation: Buffer, apply: () => Maybe<boolean>): Maybe<boolean>
+  around(mutation: Buffer, apply: () => Maybe<boolean>, arrivalMicros: number | null): Maybe<boolean>
 }
 
 export class LocalWrites {
@@ -64,7 +64,11 @@ export class LocalWrites {
   /** As `apply`, but done only when synchronous views have the mutation at `level`; at ANY nobody waits. Rejects with ViewTimeoutError, too. */
   applyAt(level: Consistency, mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
     const { viewWaits, timeouts } = this.#deps
-    if (source === "batch" && this.#batches !== null) return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, patienceMs))
+    if (source === "batch" && this.#batches !== null) {
+      // A row from a coordinator has a timeout; an imported one has none.
+      const arrivalMicros = patienceMs > 0 ? this.#deps.clock.nowMicros() : null
+      return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, patienceMs), arrivalMicros)
+    }
     if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, patienceMs)
     // Bound, since a closure would cost every call of this method a context.
     const apply = this.apply.bind(this, mutation, madeAt, source, patienceMs)

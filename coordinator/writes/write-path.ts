@@ -89,6 +89,18 @@ export class WritePath {
   }
 
   /**
+   * As `write`, for one mutation that was first written at `writtenAtSeconds`: a hint, a logged batch or a Paxos commit.
+   * Its hints keep that age, so that it cannot outlive a tombstone that covers it.
+   */
+  replay(
+    keyspace: string, mutation: Buffer, consistency: Consistency, writeType: WriteType, completion: Completion,
+    madeAt: Epoch, writtenAtSeconds: number,
+  ): void {
+    validateForWrite(consistency)
+    this.#writeOne(keyspace, mutation, consistency, writeType, completion, madeAt, false, writtenAtSeconds)
+  }
+
+  /**
    * Sends a mutation made at `madeAt` to one node and tells when it has all of it that is not void. `verb` says what it is. No hint
    * when it fails; the error is a WriteTimeoutError or a WriteFailureError, an UndeliverableError when the node never will take it.
    */
@@ -112,7 +124,10 @@ export class WritePath {
     return unavailableForWrite(this.#view, keyspace, placement, consistency)
   }
 
-  #writeOne(keyspace: string, mutation: Buffer, consistency: Consistency, writeType: WriteType, completion: Completion, readAt: Epoch, isRefusable: boolean): void {
+  #writeOne(
+    keyspace: string, mutation: Buffer, consistency: Consistency, writeType: WriteType, completion: Completion,
+    readAt: Epoch, isRefusable: boolean, writtenAtSeconds?: number,
+  ): void {
     const view = this.#view
     const snapshot = view.snapshot()
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
@@ -133,6 +148,7 @@ export class WritePath {
     const record = this.#take(keyspace, mutation, consistency, writeType, completion)
     record.isRenewable = readAt === 0
     record.isRefusable = isRefusable
+    record.writtenAtSeconds = writtenAtSeconds
     record.madeAt = readAt === 0 ? snapshot.epoch : readAt
     this.#requests.add(record, this.#deps.timeouts.writeMs)
     this.#attempt(record, snapshot, placement)
@@ -434,7 +450,7 @@ export class WritePath {
     const mutation = record.mutation()
     for (const table of tablesOf(mutation)) if (schema.tableById(table)?.kind === "view") return false
     record.trace?.event(`Writing a hint for /${this.#view.addressOf(node)}`)
-    return this.#deps.hints.add(node, mutation, record.madeAt)
+    return this.#deps.hints.add(node, mutation, record.madeAt, record.writtenAtSeconds)
   }
 
   #placement(record: WriteRecord): Placement {

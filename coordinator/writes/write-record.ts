@@ -48,6 +48,8 @@ export class WriteRecord implements InFlight {
   isDelivery = false
   /** Metadata epoch of what the mutation says: a TRUNCATE after it makes it void, on every replica and in every hint. */
   madeAt: Epoch = 0
+  /** When the mutation was first written, for the age of its hints. Undefined: just now. */
+  writtenAtSeconds: number | undefined = undefined
   /** It says the same whenever it is made: a new attempt is made at the epoch of then. */
   isRenewable = false
   /** It is all that its client asked for, and nobody has it yet: when it is refused, nothing was done. */
@@ -74,6 +76,7 @@ export class WriteRecord implements InFlight {
     this.forgetAnswers()
     this.completion = null
     this.trace = null
+    this.writtenAtSeconds = undefined
     this.isDelivery = false
     this.isRefusable = false
   }
