@@ -49,3 +49,9 @@ export function int64Text(high: number, low: number): string {
 /** The earliest timestamp; no write can have it (it is Cassandra's "no timestamp"). */
 export const MIN_HIGH = -0x80000000
 export const MIN_LOW = 0
+
+/**
+ * Times that a node gives out keep rising while its clock steps back by up to this much. A larger step is a
+ * correction, and they follow it: otherwise every key would get a future time until the clock had caught up.
+ */
+export const MAX_CLOCK_STEP_BACK_MICROS = 10_000_000

@@ -55,7 +55,8 @@ export class BatchLog {
     this.#coordinator = coordinator
     this.#kept = kept
     this.#ids = new TimeUuids(deps.clock, deps.random.child("batch log"))
-    this.replay = new BatchReplay(deps, view, writes, kept, (id) => this.#open.has(id.toString("latin1")), (id) => this.#remove(id, [view.self]))
+    const isAtWork = (id: Buffer): boolean => this.#open.has(id.toString("latin1"))
+    this.replay = new BatchReplay(deps, view, writes, kept, isAtWork, (id) => this.#remove(id, [view.self]))
   }
 
   stop(): void {

@@ -53,7 +53,8 @@ export class BatchReplay {
 
   /** `isAtWork`: this node is the batch's coordinator, and not done with it. `remove`: from this node's log. */
   constructor(
-    deps: CoordinatorDeps, view: ClusterView, writes: WritePath, kept: KeptBatches, isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void,
+    deps: CoordinatorDeps, view: ClusterView, writes: WritePath, kept: KeptBatches,
+    isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void,
   ) {
     this.#deps = deps
     this.#view = view

@@ -3,7 +3,8 @@
 // 1. One partition after the other, in order of arrival, so that no two updates start from the same shard.
 // 2. The shard's clock is the microseconds of now, but always after its last one and after every deletion that covers the
 //    row: an update after a deletion counts from nothing, and is not deleted with what was before.
-// 3. A deletion gets at least the last clock given, so that it covers what was led here before it.
+// 3. A deletion gets at least the last clock given, so that it covers what was led here before it. A future
+//    time in one row, from a wrong clock, is not carried over to other rows.
 // 4. The result is an ordinary mutation. It is in this node's log before the next update of the partition reads.
 //
 // What is added to was read at some metadata epoch, and the result belongs to it: a TRUNCATE since then makes it void.
@@ -18,13 +19,13 @@ import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "../../data/row
 import type { Epoch, Schema, TableId, TableSchema } from "../../data/schema.ts"
 import { compareInt64, highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
-import type { Clock } from "../../runtime/clock.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
 import type { CurrentTrace, Trace } from "../requests/trace.ts"
+import { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { LocalWrites } from "../writes/local-writes.ts"
 
 export interface Resolved {
@@ -44,19 +45,19 @@ export class CounterLeader {
   readonly #store: LocalStore
   readonly #metadata: ClusterMetadata
   readonly #local: LocalWrites
-  readonly #clock: Clock
   readonly #tracing: CurrentTrace
   readonly #path: Buffer
   /** By key alone: a mutation may be of several tables. */
   readonly #queue = new PartitionQueue()
-  #lastMicros = 0
+  /** The clocks given to shards, except those that a future time in their own row has pushed ahead. */
+  readonly #clocks: WriteTimestamps
 
   /** `process`: a random number that no earlier process of this node had. */
   constructor({ store, metadata, clock, self, router }: CoordinatorDeps, local: LocalWrites, process: number) {
     this.#store = store
     this.#metadata = metadata
     this.#local = local
-    this.#clock = clock
+    this.#clocks = new WriteTimestamps(clock)
     this.#tracing = router.tracing
     this.#path = shardPath(self, process)
   }
@@ -107,15 +108,15 @@ export class CounterLeader {
   /** Not before the clocks given so far: it deletes what was added before it came. */
   #deletion(deletion: Deletion): Deletion {
     const micros = toNumber(deletion.timestampHigh, deletion.timestampLow)
-    if (micros >= this.#lastMicros) return deletion
-    return { ...deletion, timestampHigh: highOf(this.#lastMicros), timestampLow: lowOf(this.#lastMicros) }
+    const last = this.#clocks.lastMicros()
+    return micros >= last ? deletion : { ...deletion, timestampHigh: highOf(last), timestampLow: lowOf(last) }
   }
 
   #shard(delta: Cell, existing: ShardSink): Cell {
     const shard = existing.shards.get(delta.column)
-    this.#lastMicros = Math.max(this.#lastMicros + 1, this.#clock.nowMicros(), existing.newestMicros + 1)
+    const micros = Math.max(this.#clocks.nextMicros(), existing.newestMicros + 1)
+    this.#clocks.follow(micros)
     const count = (shard === undefined ? 0n : countOf(shard.value as Uint8Array)) + countOf(delta.value as Uint8Array)
-    const micros = this.#lastMicros
     const before = shard === undefined ? null : asWritten(shard)
     const latest = before !== null && compareInt64(before.timestampHigh, before.timestampLow, delta.timestampHigh, delta.timestampLow) > 0 ? before : delta
     const value = shardValue(count, latest.timestampHigh, latest.timestampLow)

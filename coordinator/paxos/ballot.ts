@@ -13,7 +13,7 @@ import type { Buffer } from "../../runtime/pure.ts"
 export interface Ballot {
   /** Since 1970, below 2^53. */
   readonly micros: number
-  /** Its number in the low 16 bits; above them something drawn at its start. */
+  /** Its number in the low 16 bits; above them its generation (ballots.ts). */
   readonly node: number
 }
 

@@ -51,7 +51,8 @@ import { isVoid } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
 import type { Attempt, Wish } from "./attempt.ts"
-import { type Ballot, ballotText, equalBallots } from "./ballot.ts"
+import { type Ballot, ballotText, equalBallots, laterBallot } from "./ballot.ts"
+import { Ballots } from "./ballots.ts"
 import { readOfferedRows } from "./offered-rows.ts"
 import { OwnProposals } from "./own-proposals.ts"
 import { PaxosQuestions } from "./paxos-questions.ts"
@@ -95,9 +96,7 @@ export class PaxosProposer {
   readonly #timestamps: WriteTimestamps
   readonly #questions: PaxosQuestions
   readonly #queue = new PartitionQueue()
-  #lastMicros = 0
-  /** In every ballot of this process: one that started anew with a clock that went back must not repeat an older one's ballots. */
-  readonly #proposer: number
+  readonly #ballots: Ballots
 
   constructor(
     deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, writes: WritePath, coordinator: Coordinator, replica: PaxosReplica, timestamps: WriteTimestamps,
@@ -109,7 +108,7 @@ export class PaxosProposer {
     this.#writes = writes
     this.#coordinator = coordinator
     this.#replica = replica
-    this.#proposer = deps.random.child("ballots").below(1 << 16) * 65_536 + (view.self & 0xffff)
+    this.#ballots = new Ballots(timestamps, view.self, deps.random.child("ballots"))
     this.#questions = new PaxosQuestions(deps, view, requests, replica)
   }
 
@@ -205,9 +204,8 @@ export class PaxosProposer {
       if (isUnfinished(state)) return null
       const since = ownedSince(this.#view, attempt)
       const { epoch } = this.#view.snapshot()
-      const ballot = this.#nextBallot(state.promised)
       // Plain writes through this node come after it from now on, as after a promise.
-      this.#timestamps.follow(ballot.micros)
+      const ballot = this.#ballots.next(state.promised)
       return andThen(this.#read(attempt), () => {
         const update = attempt.wish.decide(ballot)
         if (this.#hasChanged(attempt, epoch, since) || !isAlone(this.#view, attempt)) return null
@@ -241,6 +239,7 @@ export class PaxosProposer {
     const { clock, random, timeouts } = this.#deps
     let hasDoubted = false
     let witnesses: readonly number[] = []
+    let previous: Ballot | null = null
     for (let isFirst = true; ; isFirst = false) {
       const { read, next, write } = placementOf(this.#view, attempt)
       if (!attempt.own.areOpen) witnesses = write
@@ -252,7 +251,8 @@ export class PaxosProposer {
       attempt.required = participants.required
       const begunMs = clock.monotonicMs()
       if (begunMs >= attempt.untilMs) throw casTimeout(attempt.serial, 0, participants.required, attempt.contentions)
-      const ballot = this.#nextBallot(attempt.newest)
+      const ballot = this.#ballots.next(laterBallot(attempt.newest, previous))
+      previous = ballot
       const isOffer = isFirst && mayOffer(this.#view, attempt, participants)
       const effect = await (isOffer ? this.#offer(attempt, ballot, participants.contacts) : this.#round(attempt, new ProposerRound(ballot, participants.contacts, participants.required)))
       if (effect.kind === "decided") return this.#decided(attempt, effect.proposal)
@@ -373,11 +373,6 @@ export class PaxosProposer {
       // Its client's trouble, not ours. The next round sees it again.
       return { kind: "contended", newest: round.ballot }
     }
-  }
-
-  #nextBallot(newest: Ballot | null): Ballot {
-    this.#lastMicros = Math.max(this.#lastMicros + 1, this.#timestamps.nextMicros(), (newest?.micros ?? 0) + 1)
-    return { micros: this.#lastMicros, node: this.#proposer }
   }
 
   #read({ wish, serial, trace }: Attempt): Maybe<void> {

@@ -16,6 +16,19 @@ test("time UUIDs are version 1, of now, and all different while the clock stands
   }
 })
 
+test("time UUIDs follow a corrected clock, and differ when a time comes again", () => {
+  const start = 1_735_689_600_000_000
+  let nowMicros = start
+  const uuids = new TimeUuids({ nowMicros: () => nowMicros } as never, createSimulation(1).random)
+  const first = uuids.next()
+  nowMicros += 86_400e6
+  uuids.next()
+  nowMicros = start
+  const again = uuids.next()
+  expect(timeUuidMs(again)).toBe(start / 1000)
+  expect(again).not.toEqual(first)
+})
+
 test("write timestamps rise even while the clock stands still or goes back", () => {
   let nowMicros = 1_735_689_600_000_000
   const timestamps = new WriteTimestamps({ nowMicros: () => nowMicros } as never)

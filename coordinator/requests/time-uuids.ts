@@ -1,13 +1,16 @@
-// Version 1 UUIDs: 100-nanosecond steps since 15 October 1582 and a random node number. Always later than the last one.
+// Version 1 UUIDs: 100-nanosecond steps since 15 October 1582 and a random node number.
+// Each is later than the last one, unless the clock was set back by more than MAX_CLOCK_STEP_BACK_MICROS.
+import { MAX_CLOCK_STEP_BACK_MICROS } from "../../data/timestamp.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 
 const GREGORIAN_TO_UNIX_STEPS = 122_192_928_000_000_000n
+const MAX_STEPS_BACK = BigInt(MAX_CLOCK_STEP_BACK_MICROS) * 10n
 
 export class TimeUuids {
   readonly #clock: Clock
-  /** Clock sequence and node, the same for the life of this object. */
+  /** Clock sequence and node. */
   readonly #tail: Buffer
   #last = 0n
 
@@ -22,6 +25,11 @@ export class TimeUuids {
   /** 16 bytes. */
   next(): Buffer {
     const now = BigInt(this.#clock.nowMicros()) * 10n + GREGORIAN_TO_UNIX_STEPS
+    if (this.#last - now > MAX_STEPS_BACK) {
+      // These times will come again. A new clock sequence keeps their UUIDs distinct (RFC 4122, 4.1.5).
+      this.#tail.writeUInt16BE(0x8000 | ((this.#tail.readUInt16BE(0) + 1) & 0x3fff), 0)
+      this.#last = 0n
+    }
     this.#last = now > this.#last ? now : this.#last + 1n
     const steps = this.#last
     const bytes = Buffer.alloc(16)

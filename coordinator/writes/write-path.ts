@@ -89,7 +89,7 @@ export class WritePath {
   }
 
   /**
-   * As `write`, for one mutation that was first written at `writtenAtSeconds`: a hint, a logged batch or a Paxos commit.
+   * As `write`, for one mutation that was first written at `writtenAtSeconds`: a hint, a batch or a Paxos commit.
    * Its hints keep that age, so that it cannot outlive a tombstone that covers it.
    */
   replay(

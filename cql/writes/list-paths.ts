@@ -3,6 +3,7 @@
 //
 // Conditional updates happen one after the other, whatever the clocks of their nodes say. So their elements get the time of their
 // ballot, and stand in the order in which they were decided.
+import { MAX_CLOCK_STEP_BACK_MICROS } from "../../data/timestamp.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { ListPaths } from "../plan.ts"
@@ -37,7 +38,8 @@ class ClockPaths implements ListPaths {
     const micros = this.#context.nowMicros()
     const ms = Math.floor(micros / 1000)
     const step = (micros % 1000) * 10
-    if (ms > this.#lastMs || (ms === this.#lastMs && step > this.#lastStep)) {
+    const isCorrected = this.#lastMs * 1000 - micros > MAX_CLOCK_STEP_BACK_MICROS
+    if (isCorrected || ms > this.#lastMs || (ms === this.#lastMs && step > this.#lastStep)) {
       this.#lastMs = ms
       this.#lastStep = step
     } else if (this.#lastStep < STEPS_PER_MS - 1) this.#lastStep++
