@@ -9,6 +9,7 @@ import type {
   ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, NearestRows, RowCursor, RowSink, ScrubStore, SegmentHold, TableStats,
 } from "../../data/local-store.ts"
 import { mutationTokenHigh } from "../../data/mutation.ts"
+import type { Bound } from "../../data/range-tombstones.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -258,11 +259,13 @@ class ReadCounter implements RowSink, ReadCounts {
   tombstones = 0
   sstables = 0
   readonly ignoresRangeTombstones: boolean
+  readonly maxBytes: number | undefined
   readonly #sink: RowSink
 
   constructor(sink: RowSink) {
     this.#sink = sink
     this.ignoresRangeTombstones = sink.ignoresRangeTombstones === true
+    this.maxBytes = sink.maxBytes
   }
 
   merged(sstables: number): void {
@@ -284,5 +287,8 @@ class ReadCounter implements RowSink, ReadCounts {
   }
   partitionEnd(): void {
     this.#sink.partitionEnd()
+  }
+  cut(bound: Bound | null): void {
+    this.#sink.cut?.(bound)
   }
 }
