@@ -54,7 +54,7 @@ test("a snapshot under load has what was acknowledged, and a fork of it is a clu
   await load
   await client.execute("INSERT INTO ks.t (id) VALUES (-1)")
   expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("there is a snapshot monday already") })
-  expect(await belvedere("cluster", "snapshot", "../up", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("a snapshot's name has letters") })
+  expect(await belvedere("cluster", "snapshot", "../up", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("Invalid snapshot name '../up'") })
   expect(await belvedere("cluster", "fork", "tuesday", ...data)).toMatchObject({ code: 2, error: expect.stringMatching(/there is no snapshot tuesday of .*; there are monday/) })
 
   const fork = spawn(process.execPath, [resolve(import.meta.dirname, "../../node/launch.mjs"), "cluster", "fork", "monday", ...data, "--into", forked, "--first-address", FORK_ADDRESS], { stdio: ["ignore", "pipe", "inherit"] })
@@ -109,7 +109,7 @@ test("reset leaves an empty cluster without faults, and the snapshots", async ()
 
 test("names of snapshots that mean something else on the way", async () => {
   const first = data[1] as string
-  expect.soft(await belvedere("cluster", "snapshot", "..", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("a snapshot's name") })
+  expect.soft(await belvedere("cluster", "snapshot", "..", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("Invalid snapshot name") })
   for (const name of ["lock.unfinished", "lock"]) await ask(first, "POST", `/snapshots/${name}`)
   for (const name of ["lock.unfinished", "lock"]) expect(await copySnapshot(first, name, join(directory.path, name))).toEqual([1, 2])
   expect(nodesIn(join(directory.path, "lock.unfinished"))).toEqual([1, 2])

@@ -107,7 +107,7 @@ test("what cannot be is refused in words", async () => {
   expect(await nodetool(1, "flush", "nope")).toMatchObject({ code: 2, error: "error: Keyspace [nope] does not exist.\n" })
   expect(await nodetool(1, "flush", "ks", "nope")).toMatchObject({ code: 2, error: "error: Unknown keyspace/cf pair (ks.nope)\n" })
   expect(await nodetool(1, "import", "ks", "t", "nope")).toMatchObject({ code: 2, error: "error: Snapshot [nope] of ks.t does not exist\n" })
-  expect(await nodetool(1, "snapshot", "-t", "../x", "ks")).toMatchObject({ code: 2, error: "error: '../x' is no name for a snapshot\n" })
+  expect(await nodetool(1, "snapshot", "-t", "../x", "ks")).toMatchObject({ code: 2, error: "error: Invalid snapshot name '../x': it contains a path separator or NUL\n" })
   expect((await nodetool(1, "bogus")).code).toBe(1)
   expect((await belvedere("nodetool", "-h", "127.0.0.1", "-p", "65000", "flush")).error).toMatch(/^error: Failed to connect to '127.0.0.1:65000' - .*ECONNREFUSED/)
 })

@@ -6,7 +6,7 @@ import { type MemberParts, OperationError, rangesToKeep } from "./member-operati
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
-import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
+import { type SnapshotInfo, checkSnapshotName } from "../../storage/directory/snapshots.ts"
 import type { SnapshotTable } from "../../storage/store-operations.ts"
 import { CLUSTER_REPORTS } from "../reports/cluster-reports.ts"
 import { NODE_REPORTS } from "../reports/node-reports.ts"
@@ -67,12 +67,15 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     const tag = parameters.get("tag")
     if ((tag === null) !== parameters.has("all")) throw new OperationError(tag === null ? "Specify snapshot name or --all" : "Specify only one of snapshot name or --all")
     const keyspaces = parameters.getAll("keyspace")
+    // Not looked up in the schema: snapshots outlive their keyspaces.
+    if (keyspaces.includes("")) throw new OperationError("Keyspace [] does not exist.")
     const cleared = await parts.storage.clearSnapshots(tag, ({ table }) => keyspaces.length === 0 || keyspaces.includes(table.keyspace))
     return { cleared }
   },
   import: async (parts, parameters) => {
     const name = parameters.get("snapshot")
     if (name === null) throw new OperationError("import needs the name of a snapshot")
+    checkSnapshotName(name)
     const table = onlyTable(parts, parameters)
     const write = parts.beginImport()
     const result = await parts.storage.importSnapshot(name, sourceTable(parts, name, table), table.id, async (mutation) => {

@@ -4,6 +4,7 @@ import { DEFAULTS, parseEndpoint } from "../settings/config.ts"
 import { type Target, askNode, run } from "../nodetool/ask.ts"
 import type { ListedMember } from "../nodetool/member-verbs.ts"
 import { sizeText } from "../nodetool/text.ts"
+import { directoryPath } from "../path-option.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { takeBackup } from "./take-backup.ts"
 
@@ -31,7 +32,7 @@ export async function runRestoreCommand(words: readonly string[]): Promise<void>
 
 function commandOf(name: string, description: string): Command {
   return new Command(name).description(description).helpOption("--help")
-    .argument("<directory>", "of the backup, on this machine")
+    .argument("<directory>", "of the backup, on this machine", directoryPath)
     .option("-h, --host <host>", "admin address of a node", "127.0.0.1")
     .option("-p, --port <port>", "its admin port", String(DEFAULTS.adminPort))
 }

@@ -7,6 +7,7 @@
 import { existsSync, readFileSync } from "node:fs"
 import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
+import { fileNameFault } from "../../storage/directory/file-name.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
 
 export const BACKUP_FORMAT = 1
@@ -26,9 +27,15 @@ export function manifestPath(directory: string): string {
   return `${directory}/backup.json`
 }
 
-/** Each node's part of each table, with the folder of its files. */
+/** Each node's part of each table, with the folder of its files. Throws when a file would lie elsewhere. */
 export function partsOf(directory: string, nodes: BackupManifest["nodes"]): { readonly folder: string; readonly info: SnapshotInfo }[] {
-  return nodes.flatMap(({ hostId, tables }) => tables.map((info) => ({ folder: `${directory}/${hostId}/${info.table.id}`, info })))
+  return nodes.flatMap(({ hostId, tables }) => tables.map((info) => {
+    for (const name of [hostId, String(info.table.id), ...info.sstables.map(({ number }) => String(number))]) {
+      const fault = fileNameFault(name)
+      if (fault !== null) throw new Error(`Invalid file name '${name}' in the backup ${directory}: ${fault}`)
+    }
+    return { folder: `${directory}/${hostId}/${info.table.id}`, info }
+  }))
 }
 
 export function readManifest(directory: string): BackupManifest {

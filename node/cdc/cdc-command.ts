@@ -1,13 +1,14 @@
 // `belvedere cdc`: a node's captured changes as JSON lines.
 import { Command } from "commander"
 import { run } from "../nodetool/ask.ts"
+import { directoryPath } from "../path-option.ts"
 import { type ReadOptions, readChanges } from "./change-reader.ts"
 
 /** Sets the exit code: 1 for wrong usage, 2 when the changes cannot be read or printed. */
 export async function runCdcCommand(words: readonly string[]): Promise<void> {
   await new Command("cdc")
     .description("print what was written to tables WITH cdc = true on one node, as JSON lines")
-    .argument("[directory]", "the node's data directory", ".belvedere/node1")
+    .argument("[directory]", "the node's data directory", directoryPath, ".belvedere/node1")
     .option("--after <position>", "go on behind the change with this position")
     .option("-f, --follow", "wait for more")
     .option("--consume", "remove segments that are printed, so that the node has room for new ones")

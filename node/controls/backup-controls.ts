@@ -1,6 +1,7 @@
 // A node's steps of a backup (backup/take-backup.ts), each with the backup's `tag`.
 import type { Timer } from "../../runtime/clock.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
+import { checkSnapshotName } from "../../storage/directory/snapshots.ts"
 import type { NodeBackup } from "../backup/backup-manifest.ts"
 import { OperationError } from "../admin/member-operations.ts"
 import type { NodeParts } from "../wire-node.ts"
@@ -15,6 +16,7 @@ const HOLDS = new WeakMap<NodeParts, { readonly tag: string | null; readonly tim
 export const BACKUP_CONTROLS: Controls = withAllData({
   backuphold: async (node, parameters) => {
     const { protocol, ports: { clock } } = node
+    checkSnapshotName(parameters.get("tag") ?? "")
     if (HOLDS.has(node)) throw new OperationError("Another backup is being taken")
     checkSettled(node)
     HOLDS.set(node, { tag: parameters.get("tag"), timer: clock.after(LONGEST_HOLD_MS, () => release(node)) })
@@ -44,7 +46,6 @@ export const BACKUP_CONTROLS: Controls = withAllData({
   },
   backupread: async (node, parameters) => {
     const tag = parameters.get("tag") ?? ""
-    if (!/^[\w-]+$/.test(tag)) throw new OperationError(`"${tag}" is no backup`)
     const at = wholeNumber(parameters, "at", 0, Number.MAX_SAFE_INTEGER)
     const folder = storageOf(node).snapshotFolder(tag, wholeNumber(parameters, "table"))
     const file = node.ports.disk.readFile(sstablePath(folder, wholeNumber(parameters, "number")))

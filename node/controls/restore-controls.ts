@@ -57,10 +57,19 @@ async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body
   await metadata.reachedNewest()
   const now = metadata.current()
   const given = JSON.parse(body.toString()) as Definitions
+  checkTableIds(given.schema)
   const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
   const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUsers(keyspace))
   const schema = { ...given.schema, keyspaces: [...own, ...given.schema.keyspaces.filter(isUsers).map((keyspace) => placed(keyspace, now, factor))] }
   return { now, schema, roles: given.roles, isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)) }
+}
+
+/** Ids name the folders of tables and indexes on every node. */
+function checkTableIds({ keyspaces }: SchemaDescriptor): void {
+  const tables = keyspaces.flatMap((keyspace) => keyspace.tables)
+  for (const { id, name } of [...tables, ...tables.flatMap(({ indexes = [] }) => indexes)]) {
+    if (!Number.isSafeInteger(id) || id < 0) throw new OperationError(`Invalid id '${id}' of ${name} in the backup`)
+  }
 }
 
 function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {

@@ -3,6 +3,7 @@
 import { resolve } from "node:path"
 import { Command } from "commander"
 import { ipv4 } from "../address-option.ts"
+import { directoryPath } from "../path-option.ts"
 import type { JournalLine } from "./journal.ts"
 import { type ControlPlace, readControlPlace } from "./control-place.ts"
 import type { NodeReport, NodeVerb } from "./local-control.ts"
@@ -37,7 +38,8 @@ export function clusterCommandText(words: string, directory: string): string {
 export async function runClusterCommand(words: readonly string[]): Promise<void> {
   const tool = new Command("belvedere cluster").description("command a local cluster that runs in another terminal")
   const add = (usage: string, description: string): Command =>
-    tool.command(usage).description(description).option("--data <directory>", "where the cluster keeps its data", DEFAULT_DATA)
+    tool.command(usage).description(description)
+      .option("--data <directory>", "where the cluster keeps its data", directoryPath, DEFAULT_DATA)
   add("status", "show the nodes").action(({ data }: { data: string }) => run(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
     add(`${verb} <nodes...>`, `${description}: node1 is the first address`).action(async (names: string[], { data }: { data: string }) => {
@@ -49,7 +51,7 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
   add("reset", "end all faults, throw all data away, and begin anew with as many nodes").action(({ data }: { data: string }) => run(() => tell(data, "/reset")))
   add("snapshot <name>", "copy the data of all nodes as they are now").action((name: string, { data }: { data: string }) => run(() => snapshot(name, data)))
   add("fork <name>", "start a second cluster on a snapshot, beside the first and in the foreground")
-    .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given")
+    .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given", directoryPath)
     .option("--first-address <address>", "loopback address of its first node; a free one unless given", ipv4)
     .action((name: string, options: ForkOptions) => run(() => fork(name, options)))
   add("logs [nodes...]", "show what the nodes have printed").option("-f, --follow", "and go on with what they print", false)

@@ -7,11 +7,12 @@
 //
 // A fork is a cluster of its own: its members have another cluster id. With the old one they would take the nodes of the first
 // cluster, whose addresses they know, for each other.
-import { constants, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs"
+import { constants, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, statSync } from "node:fs"
 import { basename } from "node:path"
 import { randomUUID } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { fileNameFault } from "../../storage/directory/file-name.ts"
 import { DEFAULTS } from "../settings/config.ts"
 import { addressAfter, canBind, nodesIn } from "./local-cluster.ts"
 import type { LocalNode } from "./local-node.ts"
@@ -25,12 +26,12 @@ const UNFINISHED = "~unfinished"
 
 /** Throws an Error for the user. */
 export function checkSnapshotName(name: string): void {
-  if (!/^\w[\w.-]{0,99}$/.test(name)) throw new Error(`a snapshot's name has letters, digits, _, and behind the first also - and ., not "${name}"`)
+  const fault = fileNameFault(name, "portable")
+  if (fault !== null) throw new Error(`Invalid snapshot name '${name}': ${fault}`)
 }
 
 /** Rejects with an Error when there is one of this name, or the disk has no room for it. */
 export async function takeSnapshot(nodes: readonly LocalNode[], directory: string, name: string): Promise<void> {
-  checkSnapshotName(name)
   const target = snapshotPath(directory, name)
   if (existsSync(target)) throw new Error(`there is a snapshot ${name} already: ${target}`)
   const unfinished = target + UNFINISHED
@@ -62,15 +63,27 @@ async function standsStill(pid: number): Promise<void> {
   }
 }
 
+/** Throws an Error for the user when the name is invalid. */
 export function snapshotPath(directory: string, name: string): string {
+  checkSnapshotName(name)
   return `${directory}/snapshots/${name}`
+}
+
+/** Without unfinished copies and the user's own files. */
+function snapshotsOf(directory: string): string[] {
+  const isSnapshot = (name: string): boolean => {
+    if (fileNameFault(name, "portable") !== null) return false
+    const path = snapshotPath(directory, name)
+    return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true && nodesIn(path).length > 0
+  }
+  return existsSync(`${directory}/snapshots`) ? readdirSync(`${directory}/snapshots`).filter(isSnapshot) : []
 }
 
 /** Makes a data directory for `belvedere start` from a snapshot. Resolves with the numbers of its nodes. Throws an Error for the user. */
 export async function copySnapshot(directory: string, name: string, target: string): Promise<number[]> {
   const source = snapshotPath(directory, name)
-  if (!/^\w[\w.-]*$/.test(name) || !existsSync(source)) {
-    const all = existsSync(`${directory}/snapshots`) ? readdirSync(`${directory}/snapshots`).filter((each) => !each.endsWith(UNFINISHED)) : []
+  const all = snapshotsOf(directory)
+  if (!all.includes(name)) {
     throw new Error(`there is no snapshot ${name} of ${directory}${all.length === 0 ? "" : `; there are ${all.join(", ")}`}`)
   }
   if (existsSync(target)) throw new Error(`${target} exists already: \`belvedere start --data\` starts what is in it, and --into makes the fork elsewhere`)
@@ -79,7 +92,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
   copy(source, unfinished)
   const disk = new RealDisk()
   const clusterId = randomUUID()
-  const nodes = readdirSync(unfinished)
+  const nodes = nodesIn(unfinished).map((number) => `node${number}`)
   for (const node of nodes) {
     const membership = readMembership(disk, `${unfinished}/${node}`)
     // One that had not joined yet joins whatever it finds.

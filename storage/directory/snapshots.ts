@@ -4,17 +4,23 @@
 //   snapshots/<name>/<table id>/snapshot.json      what it is (SnapshotInfo); written last, under another name, then renamed
 //   snapshots/<name>/<table id>/schema.cql         the statement that makes the table, for people
 //
-// The links are made in one stretch, so that they are of one moment. A folder without snapshot.json was left by a crash and
-// counts as nothing; taking the snapshot again replaces it, and clearing removes it. What is bad about it: a snapshot pins the
-// disk space of every SSTable in it, and no one clears it but its owner.
+// The links are made in one turn, so that they are of one moment. While a folder is being filled or emptied it has
+// snapshot.json.tmp instead of snapshot.json. A crash can leave it so: it is not listed, taking the snapshot again
+// replaces it, and clearing removes it. Anything else in these directories is the user's, and is never listed or
+// removed. Drawback: a snapshot pins the disk space of its SSTables until the operator clears it.
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
+import { fileNameFault } from "./file-name.ts"
 import { syncDirectory } from "./sync-files.ts"
 import { readWhole, removeQuietly, sstablePath, writeWhole } from "./data-directory.ts"
 
 /** Rises when an older release could misread a snapshot. */
 const SNAPSHOT_FORMAT = 1
+const INFO = "snapshot.json"
+/** The name under which `writeWhole` prepares INFO. */
+const UNFINISHED = `${INFO}.tmp`
+const DATA_FILE = /^(\d{8,}\.sst|schema\.cql(\.tmp)?)$/
 
 /** What a snapshot holds of one table. */
 export interface SnapshotInfo {
@@ -57,17 +63,21 @@ export class Snapshots {
 
   /** Links everything before its first `await`. Throws SnapshotError when a table has a snapshot of the name already. */
   async take(name: string, sources: readonly SnapshotSource[], createdAtMicros: number): Promise<void> {
-    if (name === "" || /[/\\\0]|^\.\.?$/.test(name)) throw new SnapshotError(`'${name}' is no name for a snapshot`)
-    for (const { table } of sources) {
-      if (this.#disk.exists(this.#infoPath(name, table.id))) throw new SnapshotError(`Snapshot ${name} already exists.`)
+    const directory = this.#directory(name)
+    if (sources.length === 0) return
+    if (this.#disk.exists(directory) && this.#entries(directory) === null) {
+      throw new SnapshotError(`Snapshot ${name} cannot be created: ${directory} is not a readable directory`)
     }
     const folders = sources.map(({ table }) => this.folder(name, table.id))
+    if (folders.some((folder) => this.#beingTaken.has(folder) || this.#disk.exists(`${folder}/${INFO}`))) {
+      throw new SnapshotError(`Snapshot ${name} already exists.`)
+    }
     for (const folder of folders) this.#beingTaken.add(folder)
     try {
       await this.#take(name, sources, createdAtMicros)
     } catch (error) {
       // Of all tables or of none: half a snapshot would stand in the way of the next try.
-      if (error instanceof DiskError) for (const { table } of sources) this.#removeQuietly(name, table.id)
+      if (error instanceof DiskError) for (const folder of folders) this.#removeQuietly(folder)
       throw error
     } finally {
       for (const folder of folders) this.#beingTaken.delete(folder)
@@ -77,83 +87,140 @@ export class Snapshots {
   async #take(name: string, sources: readonly SnapshotSource[], createdAtMicros: number): Promise<void> {
     for (const source of sources) this.#link(name, source)
     const parent = this.#path.slice(0, this.#path.lastIndexOf("/"))
-    for (const directory of [parent, this.#path, `${this.#path}/${name}`]) await syncDirectory(this.#disk, directory)
+    for (const directory of [parent, this.#path, this.#directory(name)]) await syncDirectory(this.#disk, directory)
     for (const { table, sstables, createStatement } of sources) {
       const folder = this.folder(name, table.id)
       if (createStatement !== null) await writeWhole(this.#disk, `${folder}/schema.cql`, Buffer.from(`${createStatement}\n`))
       const info: SnapshotInfo = { format: SNAPSHOT_FORMAT, name, table, createdAtMicros, sstables: sstables.map(({ number, bytes }) => ({ number, bytes })) }
-      await writeWhole(this.#disk, this.#infoPath(name, table.id), Buffer.from(`${JSON.stringify(info, null, 2)}\n`))
+      await writeWhole(this.#disk, `${folder}/${INFO}`, Buffer.from(`${JSON.stringify(info, null, 2)}\n`))
     }
   }
 
   /** By name, then table. */
   list(): SnapshotInfo[] {
-    return this.#names(this.#path).flatMap((name) => this.#names(`${this.#path}/${name}`).flatMap((table) => this.find(name, Number(table)) ?? []))
+    return this.#snapshotNames()
+      .flatMap((name) => this.#tablesOf(name).flatMap((table) => this.find(name, table) ?? []))
   }
 
-  /** Null when there is none. Throws SnapshotError when a newer version wrote it. */
+  /** Null when there is none. Throws SnapshotError when the name is invalid, or a newer version wrote it. */
   find(name: string, table: TableId): SnapshotInfo | null {
-    const path = this.#infoPath(name, table)
+    const path = `${this.folder(name, table)}/${INFO}`
     if (!this.#disk.exists(path)) return null
-    const info = JSON.parse(readWhole(this.#disk, path).toString()) as SnapshotInfo
-    if (info.format > SNAPSHOT_FORMAT) throw new SnapshotError(`${path} has format ${info.format}; this version reads up to ${SNAPSHOT_FORMAT}`)
-    return info
+    const info = parseInfo(readWhole(this.#disk, path).toString())
+    if (info === null) return null
+    if (info.format > SNAPSHOT_FORMAT) {
+      throw new SnapshotError(`${path} has format ${info.format}; this version reads up to ${SNAPSHOT_FORMAT}`)
+    }
+    // Under another name it is the user's copy of a snapshot, or a symbolic link to one.
+    return info.name === name && info.table?.id === table && Array.isArray(info.sstables) ? info : null
   }
 
   /** Removes the snapshots of the tables under the name, or under every name; returns how many there were. */
   async clear(name: string | null, isChosen: (info: SnapshotInfo) => boolean): Promise<number> {
+    if (name !== null) checkSnapshotName(name)
     const chosen = this.list().filter((info) => (name === null || info.name === name) && isChosen(info))
-    for (const info of chosen) {
-      // First what makes it a snapshot: half a one must not be found.
-      this.#disk.remove(this.#infoPath(info.name, info.table.id))
-      this.#disk.removeTree(this.folder(info.name, info.table.id))
+    for (const info of chosen) this.#removeFolder(this.folder(info.name, info.table.id))
+    for (const each of name === null ? this.#snapshotNames() : [name]) {
+      const hadRemains = this.#removeRemains(each, name !== null)
+      const isOwn = hadRemains || name !== null || chosen.some((info) => info.name === each)
+      if (isOwn) this.#removeIfEmpty(this.#directory(each))
     }
-    for (const each of name === null ? this.#names(this.#path) : [name]) this.#removeRemains(each)
     if (chosen.length > 0) await syncDirectory(this.#disk, this.#path)
     return chosen.length
   }
 
-  /** What a crash or a refusal has left of snapshots under the name: folders that are none. */
-  #removeRemains(name: string): void {
-    const path = `${this.#path}/${name}`
-    for (const table of this.#names(path)) {
-      const isOne = this.#beingTaken.has(`${path}/${table}`) || this.#disk.exists(`${path}/${table}/snapshot.json`)
-      if (!isOne) this.#disk.removeTree(`${path}/${table}`)
-    }
-    if (this.#names(path).length === 0) this.#disk.removeTree(path)
+  /** Throws SnapshotError when the name is invalid. Every path below `snapshots` is built here or in #directory. */
+  folder(name: string, table: TableId): string {
+    return `${this.#directory(name)}/${table}`
   }
 
-  #removeQuietly(name: string, table: TableId): void {
-    removeQuietly(this.#disk, this.#infoPath(name, table))
+  #directory(name: string): string {
+    checkSnapshotName(name)
+    return `${this.#path}/${name}`
+  }
+
+  /**
+   * Removes the unfinished folders of a snapshot. One without the marker may be the user's own copy of SSTables, or
+   * come from a release that wrote no marker: it is removed only when the operator has named it. Returns whether there
+   * were any.
+   */
+  #removeRemains(name: string, isNamed: boolean): boolean {
+    let hadRemains = false
+    for (const table of this.#tablesOf(name)) {
+      const folder = this.folder(name, table)
+      const files = this.#entries(folder)
+      if (files === null || files.includes(INFO) || this.#beingTaken.has(folder)) continue
+      if (!isNamed && files.length > 0 && !files.includes(UNFINISHED)) continue
+      this.#removeFolder(folder)
+      hadRemains = true
+    }
+    return hadRemains
+  }
+
+  /** Removes the files that `take` creates, and the folder unless it holds others. */
+  #removeFolder(folder: string): void {
+    // First, so that half a snapshot is never found.
+    if (this.#disk.exists(`${folder}/${INFO}`)) this.#disk.rename(`${folder}/${INFO}`, `${folder}/${UNFINISHED}`)
+    for (const file of this.#entries(folder) ?? []) if (DATA_FILE.test(file)) this.#disk.remove(`${folder}/${file}`)
+    if (this.#disk.exists(`${folder}/${UNFINISHED}`)) this.#disk.remove(`${folder}/${UNFINISHED}`)
+    this.#removeIfEmpty(folder)
+  }
+
+  #removeIfEmpty(directory: string): void {
+    if (this.#entries(directory)?.length === 0) this.#disk.removeTree(directory)
+  }
+
+  #removeQuietly(folder: string): void {
+    removeQuietly(this.#disk, `${folder}/${INFO}`)
     try {
-      this.#disk.removeTree(this.folder(name, table))
+      this.#removeFolder(folder)
     } catch (error) {
       // Without its snapshot.json it counts as nothing.
       if (!(error instanceof DiskError)) throw error
     }
   }
 
-  folder(name: string, table: TableId): string {
-    return `${this.#path}/${name}/${table}`
-  }
-
   #link(name: string, { table, sstables }: SnapshotSource): void {
     const folder = this.folder(name, table.id)
-    this.#disk.removeTree(folder)
+    this.#removeFolder(folder)
     this.#disk.makeDirectory(folder)
+    this.#disk.appendFile(`${folder}/${UNFINISHED}`).close()
     for (const { number, path } of sstables) this.#disk.link(path, sstablePath(folder, number))
   }
 
-  #infoPath(name: string, table: TableId): string {
-    return `${this.folder(name, table)}/snapshot.json`
+  #snapshotNames(): string[] {
+    if (!this.#disk.exists(this.#path)) return []
+    return this.#disk.list(this.#path).filter((name) => fileNameFault(name) === null)
   }
 
-  #names(directory: string): string[] {
+  #tablesOf(name: string): TableId[] {
+    const entries = this.#entries(this.#directory(name)) ?? []
+    return entries.filter((entry) => /^(0|[1-9]\d{0,9})$/.test(entry)).map(Number)
+  }
+
+  /** Null: the path is missing, or is not a directory that this process may read. */
+  #entries(directory: string): string[] | null {
     try {
       return this.#disk.list(directory)
     } catch (error) {
-      if (error instanceof DiskError && error.code === "ENOENT") return []
+      if (error instanceof DiskError && ["ENOENT", "ENOTDIR", "EACCES", "ELOOP"].includes(error.code)) return null
       throw error
     }
+  }
+}
+
+/** Throws SnapshotError. */
+export function checkSnapshotName(name: string): void {
+  const fault = fileNameFault(name)
+  if (fault !== null) throw new SnapshotError(`Invalid snapshot name '${name}': ${fault}`)
+}
+
+/** Null: not JSON, or without a format version. */
+function parseInfo(text: string): SnapshotInfo | null {
+  try {
+    const info = JSON.parse(text) as SnapshotInfo | null
+    return typeof info?.format === "number" ? info : null
+  } catch {
+    return null
   }
 }
