@@ -4,7 +4,7 @@ import type { RolesDescriptor, RolesPatch } from "../../data/roles.ts"
 import type { Epoch, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import type { Move, MoveChange } from "./move.ts"
-import type { Replication } from "./replication.ts"
+import type { Replication, ReplicationOptions } from "./replication.ts"
 import type { SchemaPatch } from "./schema-patch.ts"
 import type { JobStep, ViewJobsState } from "./view-jobs.ts"
 
@@ -51,6 +51,8 @@ export interface Snapshot {
   readonly nodes: ReadonlyMap<number, NodeDescriptor>
   /** Null: nothing moves. */
   readonly move: Move | null
+  /** By keyspace: its options before the ALTER KEYSPACE whose data is moving. */
+  readonly formerReplications: ReadonlyMap<string, ReplicationOptions>
   /** View table id to the status of each node. */
   readonly viewBuilds: ReadonlyMap<number, ReadonlyMap<number, "STARTED" | "SUCCESS">>
   readonly viewJobs: ViewJobsState

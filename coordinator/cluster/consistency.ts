@@ -87,3 +87,18 @@ export function validateForCasCommit(consistency: Consistency): void {
     `${consistencyName(consistency)} is not supported as conditional update commit consistency. Use ANY if you mean "make sure it is accepted but I don't care how many replicas commit it for non-SERIAL reads"`,
   )
 }
+
+/** How many replicas may lack a write that a quorum has acknowledged. */
+export function outsideQuorum(factor: number): number {
+  return Math.max(0, factor - quorum(factor))
+}
+
+/**
+ * Whether more of a range's replicas may lack a quorum write than its new replication options allow. That can be so
+ * although no replica changes, if there are fewer nodes than the former factor. `dataCenters`: that of each replica.
+ */
+export function weakensQuorums(former: Replication, next: Replication, dataCenters: readonly string[]): boolean {
+  const weakens = (replicas: number, from: number, to: number): boolean => Math.min(replicas - 1, outsideQuorum(from)) > outsideQuorum(to)
+  return weakens(dataCenters.length, former.factor, next.factor) || [...next.dataCenters].some(([name, factor]) =>
+    weakens(dataCenters.filter((one) => one === name).length, former.dataCenters.get(name) ?? 0, factor))
+}

@@ -23,18 +23,34 @@ export interface Move {
   readonly since: Epoch
   /** Who is done with the step. */
   readonly done: readonly number[]
+  /** Set by `abortMove`: the old owners stay, and the clean step removes what was streamed. */
+  readonly isAborted?: true
+  /** By node: why its work on this step keeps failing. */
+  readonly failures?: Readonly<Record<string, string>>
+  /** Nodes that take a snapshot before they clean up. Absent if a member runs an older release. */
+  readonly dropped?: DroppedReplicas
 }
+
+/** By keyspace: the nodes that ALTER KEYSPACE has taken ranges from. */
+export type DroppedReplicas = Readonly<Record<string, readonly number[]>>
 
 export type MoveChange =
   | { readonly kind: "beginMove"; readonly move: Pick<Move, "kind" | "node" | "replaced">; /** Who comes, or what it is to be. */ readonly descriptor: NodeDescriptor | null }
   /** The node is done with the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
   /** On to what comes after `from`. */
-  | { readonly kind: "nextStep"; readonly move: Epoch; readonly from: Move["step"] }
+  | { readonly kind: "nextStep"; readonly move: Epoch; readonly from: Move["step"]; readonly dropped?: DroppedReplicas }
   /** See NodeDescriptor.lost. */
   | { readonly kind: "giveUp"; readonly node: number; readonly fate: NonNullable<NodeDescriptor["lost"]> }
   /** Back to the old owners. Only while copying. */
   | { readonly kind: "abandonMove"; readonly move: Epoch }
+  // The kinds below, and `dropped` above, require FEATURE_LEVEL.operations.
+  /** As `abandonMove`, for every kind of move: it also takes back ALTER KEYSPACE and removenode. */
+  | { readonly kind: "abortMove"; readonly move: Epoch }
+  /** A new node takes a dead one's place as a part of the replication move that is copying. */
+  | { readonly kind: "replaceInMove"; readonly move: Epoch; readonly replaced: number; readonly descriptor: NodeDescriptor }
+  /** See Move.failures. `reason` null: the node makes progress again. */
+  | { readonly kind: "stepFailed"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number; readonly reason: string | null }
 
 /** What of the metadata state a move changes. */
 export interface Ownership {

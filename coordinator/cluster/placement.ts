@@ -19,6 +19,7 @@ import { compareInt64 } from "../../data/timestamp.ts"
 import { parseToken } from "../../data/token.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
+import { weakensQuorums } from "./consistency.ts"
 import { LOCAL_REPLICATION, type Replication } from "./replication.ts"
 
 /** The placement of keyspaces that every node keeps for itself (LocalStrategy, virtual): compare by identity. */
@@ -157,8 +158,13 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
     placements.push(placement)
   }
   const [first = null] = interned.size === 1 ? placements : []
-  // Where there are as few nodes as before, the replicas are the same: the new number counts at once.
-  if (readers !== null && !isSwitched && placements.every(({ read, next }) => next === read)) return buildRing(owned, { ...replication, readers: null }, since, false)
+  // Where there are as few nodes as before, the replicas are the same: the new number counts at once, unless
+  // its smaller quorums could miss a write.
+  if (readers !== null && !isSwitched && placements.every(({ read, next }) => next === read)) {
+    const dataCenters = new Map(owned.map(({ node }) => [node.node, node.dataCenter]))
+    const isWeakened = [...interned.values()].some(({ read }) => weakensQuorums(readers, replication, read.map((node) => dataCenters.get(node) ?? "")))
+    if (!isWeakened) return buildRing(owned, { ...replication, readers: null }, since, false)
+  }
   return { replication, high: Int32Array.from(tokens, ({ high }) => high), low: Uint32Array.from(tokens, ({ low }) => low), placements, only: first }
 }
 

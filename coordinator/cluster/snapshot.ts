@@ -110,12 +110,16 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
     case "giveUp":
     case "beginMove":
     case "nextStep":
+    case "replaceInMove":
+    case "abortMove":
     case "abandonMove": {
-      const next = { ...state, ...applyMove(state, change, epoch), epoch, ringEpoch: epoch }
+      const restored = change.kind === "abortMove" ? formerReplication(state, epoch) : {}
+      const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
       const members = next.nodes.map(({ node }) => node)
       return { ...next, lastNode: Math.max(state.lastNode, ...members), viewBuilds: buildsOfMembers(state, members) }
     }
     case "stepDone":
+    case "stepFailed":
       return { ...state, ...applyMove(state, change, epoch), epoch }
     case "truncate":
       return applyTruncate(state, change.table, epoch)
@@ -132,6 +136,15 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
       // To pass over it would leave this node with another state than the others.
       throw new Error(`the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`)
   }
+}
+
+/** The schema as it is without the replication changes whose data is still moving. */
+function formerReplication(state: MetadataState, epoch: Epoch): Partial<MetadataState> {
+  const former = new Map(Object.entries(state.readReplications ?? {}))
+  if (former.size === 0) return {}
+  const keyspaces = state.schema.keyspaces.map((keyspace) => ({ ...keyspace, replication: former.get(keyspace.name) ?? keyspace.replication }))
+  const schema = { ...state.schema, keyspaces }
+  return { schema, schemaEpoch: epoch, replicationEpochs: replicationEpochs(state, schema, epoch) }
 }
 
 /** A view that is built stays so when a node comes: the move brings it the entries. */
@@ -330,6 +343,9 @@ class StateSnapshot implements Snapshot {
   }
   get move(): Move | null {
     return this.state.move
+  }
+  get formerReplications(): ReadonlyMap<string, ReplicationOptions> {
+    return new Map(Object.entries(this.state.readReplications ?? {}))
   }
   get schemaDescriptor(): SchemaDescriptor {
     return this.state.schema

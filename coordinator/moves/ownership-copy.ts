@@ -11,6 +11,7 @@ import { copyProposals } from "./paxos-copy.ts"
 import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
+const PROPOSALS_TIMEOUT_MS = 30_000
 
 export interface OwnershipCopyPlan {
   /** For the log. */
@@ -59,22 +60,32 @@ export class OwnershipCopy {
   }
 
   async #copyProposals(keyspace: string): Promise<void> {
-    const { snapshot, rangesOf, goesOn } = this.#plan
-    await Promise.all(Array.from({ length: RANGES_AT_ONCE }, async (_, worker) => {
-      for (const range of rangesOf(keyspace, "table").flatMap(unwrap).filter((_range, index) => index % RANGES_AT_ONCE === worker)) {
-        while (goesOn() && !(await this.#tryProposals(snapshot, keyspace, range))) await this.#deps.clock.sleep(WAIT_MS)
+    const { rangesOf, goesOn } = this.#plan
+    const ranges = rangesOf(keyspace, "table").flatMap(unwrap)
+    let failure: unknown = null
+    const isWanted = (): boolean => failure === null && goesOn()
+    // All workers have ended before a failure counts, so that none of them runs beside the next attempt.
+    await Promise.all(Array.from({ length: RANGES_AT_ONCE }, async () => {
+      for (let range = ranges.shift(); range !== undefined && isWanted(); range = ranges.shift()) {
+        await this.#copyProposalsOf(keyspace, range, isWanted).catch((error: unknown) => void (failure ??= error))
       }
     }))
+    if (failure !== null) throw failure
     await this.#deps.durable()
   }
 
-  async #tryProposals({ schema }: Snapshot, keyspace: string, range: TokenRange): Promise<boolean> {
-    try {
-      for (const source of (await this.#sources(keyspace, range, false)) ?? []) await copyProposals(this.#deps, schema, keyspace, range, source)
-      return true
-    } catch (error) {
-      if (kindOfError(error) !== "expected") throw error
-      return false
+  /** Rejects with the last error when the attempts have failed for PROPOSALS_TIMEOUT_MS. */
+  async #copyProposalsOf(keyspace: string, range: TokenRange, isWanted: () => boolean): Promise<void> {
+    const { clock } = this.#deps
+    for (let deadlineMs: number | null = null; isWanted(); await clock.sleep(WAIT_MS)) {
+      const sources = (await this.#sources(keyspace, range, false)) ?? []
+      try {
+        for (const source of sources) await copyProposals(this.#deps, this.#plan.snapshot.schema, keyspace, range, source)
+        return
+      } catch (error) {
+        deadlineMs ??= clock.monotonicMs() + PROPOSALS_TIMEOUT_MS
+        if (kindOfError(error) !== "expected" || clock.monotonicMs() >= deadlineMs) throw error
+      }
     }
   }
 

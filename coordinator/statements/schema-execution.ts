@@ -1,16 +1,17 @@
 // CREATE, ALTER, DROP and TRUNCATE: through the cluster metadata, then until every node that is up has followed.
-import { ConfigurationError, ERROR_CODE, RequestError } from "../../cql/errors.ts"
+import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
-import { type ClusterMetadata, MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../cluster/cluster-metadata.ts"
+import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import { guardSchema } from "../guardrails/schema-guardrails.ts"
 import { allTimeouts } from "../requests/coordinator-deps.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Access } from "./access.ts"
+import { prepareReplicationChange } from "./schema-replication.ts"
 import { clusterShape } from "../cluster/cluster-shape.ts"
 
 export interface SchemaExecutionDeps {
@@ -28,9 +29,6 @@ export interface SchemaExecutionDeps {
 const APPLY_TIMEOUT_MS = 10_000
 const MAX_ATTEMPTS = 20
 const RETRY_MS = 20
-/** How long ALTER KEYSPACE waits for the one before it. */
-const MOVE_TIMEOUT_MS = 30_000
-const MOVE_POLL_MS = 100
 
 /**
  * Answers the request. Others may change the schema meanwhile: then the statement is worked out again on theirs. `timestamps`: those of
@@ -44,7 +42,7 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
   const earlier = reply.warnings ?? []
   // Whether there is anything to do, or to refuse, must not be said by a schema that others have changed since.
   const isNewest = await metadata.reachedNewest()
-  const moveEndsMs = clock.monotonicMs() + MOVE_TIMEOUT_MS
+  const startedMs = clock.monotonicMs()
   for (let attempt = 1; ; attempt++) {
     const snapshot = metadata.current()
     access?.checkSchema(reply.client, plan, snapshot)
@@ -57,13 +55,17 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
       throw new RequestError(ERROR_CODE.server, `This node could not ask for the newest schema. By the one it has: ${error.message}`)
     }
     const warnings = [...earlier, ...outcome.warnings, ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : [])]
-    if (warnings.length > 0) reply.warnings = warnings
+    reply.warnings = warnings.length > 0 ? warnings : null
     if (outcome.event === null) {
       if (!isNewest) addWarning(reply, "This node could not ask for the newest schema: by the one it has there is nothing to do")
       reply.void()
       return
     }
     try {
+      if (outcome.event.target === "KEYSPACE" && !(await prepareReplicationChange(metadata, clock, outcome.next, startedMs))) {
+        attempt--
+        continue
+      }
       const epoch = await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema: outcome.next, ...(owner === null ? {} : { owner }) })
       const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
       if (!all) addWarning(reply, "The schema change is made, but not every live node has applied it yet")
@@ -74,13 +76,7 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
       reply.schemaChange(outcome.event)
       return
     } catch (error) {
-      // Data still moves after the last ALTER KEYSPACE, or is cleaned up: that ends by itself.
-      if (error instanceof StaleSchemaError && outcome.event.target === "KEYSPACE" && endsSoon(metadata.current()) && clock.monotonicMs() < moveEndsMs) {
-        await clock.sleep(MOVE_POLL_MS)
-        attempt--
-        continue
-      }
-      if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw (outcome.event.target === "KEYSPACE" ? movingError(metadata.current()) : null) ?? asRequestError(error)
+      if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw asRequestError(error)
       // Whoever was faster may not have been heard of here yet.
       if (metadata.current() === snapshot) await clock.sleep(RETRY_MS * attempt)
     }
@@ -112,19 +108,6 @@ export async function executeTruncate(deps: SchemaExecutionDeps, { table }: Trun
     throw asRequestError(error)
   }
   reply.void()
-}
-
-function endsSoon({ move }: Snapshot): boolean {
-  return move !== null && (move.kind === "replication" || move.step === "clean")
-}
-
-/** Null: it is something else that stands in the way. */
-function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
-  const moving = [...nodes.values()].filter(({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined)
-  if (move === null && moving.length === 0) return null
-  const waiting = moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
-  const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${listenAddress}:${listenPort}`).join(", ")
-  return new ConfigurationError(`Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`)
 }
 
 function addWarning(reply: Reply, warning: string): void {

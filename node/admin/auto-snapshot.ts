@@ -1,7 +1,8 @@
 // The snapshot that a node takes of a table before it truncates or drops it, so that a slip of the hand can be undone. Of
-// base tables only: views follow what comes back. A table says no with allow_auto_snapshot, a node with --no-auto-snapshot.
+// base tables only: views follow what comes back. Cleanup after a lowered replication factor takes one too.
+// A table says no with allow_auto_snapshot, a node with --no-auto-snapshot.
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
-import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import type { Schema, SchemaDescriptor, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import type { Log } from "../log.ts"
@@ -26,6 +27,13 @@ export async function takeAutoSnapshots(storage: StoreOperations, before: Metada
       log.error(`No snapshot of ${table.keyspace}.${table.name} before it is ${how}: ${String(error)}`)
     })
   }
+}
+
+/** Before cleanup after a lowered replication factor. Rejects if the snapshot fails: the rows must stay then. */
+export async function snapshotBeforeCleanup(storage: StoreOperations, schema: Schema, table: TableSchema, name: string): Promise<void> {
+  if (table.kind !== "table" || !table.options.allowAutoSnapshot) return
+  if (storage.listSnapshots().some((info) => info.name === name && info.table.id === table.id)) return
+  await storage.snapshot(name, [snapshotTable(schema, table)], { isFlushed: true })
 }
 
 function tablesOf(schema: SchemaDescriptor): TableDescriptor[] {

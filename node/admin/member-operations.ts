@@ -3,27 +3,24 @@ import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluste
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MoveKind } from "../../coordinator/cluster/move.ts"
 import { factorOf } from "../../coordinator/cluster/replication.ts"
+import { strandedKeyspace } from "../../coordinator/cluster/stranded-data.ts"
 import type { Mover } from "../../coordinator/moves/mover.ts"
-import { ownedRanges } from "../../coordinator/moves/move-ranges.ts"
+import { isSnapshotDue, ownedRanges } from "../../coordinator/moves/move-ranges.ts"
 import { MIN_TOKEN, equalTokens, formatToken, parseToken } from "../../data/token.ts"
 import type { NodeDescriptor, TokenRange } from "../../data/topology.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import { waitForMove } from "./move-waits.ts"
+import { OperationError, UsageError } from "./operation-error.ts"
 
-/** A request that makes no sense here; its text is for the user. */
-export class OperationError extends Error {
-  override readonly name: string = "OperationError"
-}
-/** The question is wrong, whatever the cluster is like: nodetool ends with 1 for it instead of 2. */
-export class UsageError extends OperationError {
-  override readonly name = "UsageError"
-}
+export { OperationError, UsageError }
 
 export interface MemberParts {
   readonly self: number
   /** Of this node. */
   readonly hostId: string
   readonly metadata: ClusterMetadata
-  readonly mover: Pick<Mover, "copies" | "rebuild" | "blockers" | "handOver">
+  readonly mover: Pick<Mover, "copies" | "rebuild" | "abortRebuild" | "blockers" | "failures" | "handOver">
   /** Tokens for this node, which has none. */
   newTokens(): readonly string[]
   readonly clock: Clock
@@ -54,7 +51,12 @@ export interface MemberStatus {
 }
 
 const RING = 2 ** 64
-const CLEAN_MS = 60_000
+/** How long a command waits for another movement. Its operator may have gone, and must not be surprised hours later. */
+const WAIT_TIMEOUT_MS = 5 * 60_000
+/** A rebuild changes no ownership and takes about as long as the movement that it waits for. */
+const REBUILD_WAIT_TIMEOUT_MS = 24 * 3600_000
+const MOVING = "Ownership is moving already: one node joins or leaves at a time."
+const CLEANUP_UNSAFE = "Node is involved in cluster membership changes. Not safe to run cleanup."
 
 /** `keyspace` null: of the user's, if all are alike. */
 export function membersOf({ metadata, isAlive, loadOf }: MemberParts, keyspace: string | null): readonly MemberStatus[] {
@@ -106,10 +108,16 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
     await parts.mover.handOver()
     return propose(metadata, { kind: "remove", node: self })
   }
-  const others = [...nodes.values()].filter(({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0)
-  if (others.length === 0) throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
-  if (!isForced) checkFactors(metadata.current(), own, others)
-  await begin(parts, "leave", null)
+  await begin(parts, "leave", (snapshot, now) => {
+    const others = [...snapshot.nodes.values()].filter(({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0)
+    if (others.length === 0) throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
+    const stranded = strandedKeyspace(snapshot, self)
+    if (stranded !== null) {
+      throw new OperationError(`Decommission would leave keyspace ${stranded} with no replica. Replicate it to another data centre, or drop it, first`)
+    }
+    if (!isForced) checkFactors(snapshot, now, others)
+    return null
+  })
 }
 
 /** Of a dead node: others copy what it owned from those that have it, too. Resolves when that has begun. */
@@ -120,6 +128,7 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
   if (found === undefined) throw new OperationError("Host ID not found.")
   if (found.node === self) throw new OperationError("Cannot remove self")
   if (isAlive(found.node)) throw new OperationError(`Node /${found.listenAddress} is alive and owns this ID. Use decommission command to remove it from the ring`)
+  checkNotStranding(metadata.current(), found)
   if (found.tokens.length === 0 && move?.node !== found.node) await propose(metadata, { kind: "remove", node: found.node })
   // The leader begins the move, as soon as no other one goes on.
   else if (found.lost !== "remove") await propose(metadata, { kind: "giveUp", node: found.node, fate: "remove" })
@@ -135,8 +144,17 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
   // Done already, perhaps.
   if (found === undefined) return
   if (found.node === self || isAlive(found.node)) throw new OperationError(`Endpoint still alive: /${found.listenAddress}:${found.listenPort} heartbeat changed while trying to assassinate it`)
+  checkNotStranding(metadata.current(), found)
   if (move?.step === "copy" && move.node === found.node) await propose(metadata, { kind: "abandonMove", move: move.epoch })
   if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind: "remove", node: found.node })
+}
+
+/** The dead node may be the last future replica of a keyspace that ALTER KEYSPACE is moving away from live nodes. */
+function checkNotStranding(snapshot: Snapshot, { node, listenAddress }: NodeDescriptor): void {
+  const stranded = snapshot.move?.kind === "replication" && snapshot.move.step === "copy" ? strandedKeyspace(snapshot, node, true) : null
+  if (stranded === null) return
+  throw new OperationError(`Removing ${listenAddress} would leave keyspace ${stranded} with no replica. `
+    + "Replace the node, or abort the replication change first, with abortreplication")
 }
 
 async function propose(metadata: ClusterMetadata, change: Change): Promise<void> {
@@ -148,15 +166,24 @@ async function propose(metadata: ClusterMetadata, change: Change): Promise<void>
   }
 }
 
-/** Copies anew what this node owns. Resolves when that is done. */
-export async function rebuild({ metadata, mover }: MemberParts, dataCenter: string | null, keyspace: string | null): Promise<void> {
+/** Copies anew what this node owns. It waits for a movement in progress, and resolves when the copy is done. */
+export async function rebuild(parts: MemberParts, dataCenter: string | null, keyspace: string | null): Promise<void> {
+  const { metadata, mover, clock } = parts
   const { nodes, schema } = metadata.current()
   const known = [...new Set([...nodes.values()].map((node) => node.dataCenter))].sort()
   if (dataCenter !== null && !known.includes(dataCenter)) throw new OperationError(`Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${known.join(",")}`)
   if (keyspace !== null && !schema.keyspaces.has(keyspace)) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
-  const outcome = await mover.rebuild(keyspace, dataCenter)
+  const untilStable = (goesOn: () => boolean): Promise<void> => waitForMove(parts, {
+    refusal: "The rebuild cannot begin while ownership is moving.", deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
+    // Ownership is final in the clean step. Its end would restart the rebuild, which is accepted only if that step is stuck.
+    isOver: ({ move }, isStuck) => !goesOn() || move === null || (move.step === "clean" && isStuck),
+  })
+  const outcome = await mover.rebuild(keyspace, dataCenter, untilStable).catch((error: unknown) => {
+    if (error instanceof OperationError || kindOfError(error) !== "expected") throw error
+    throw new OperationError(`Error while rebuilding node: ${(error as Error).message}`)
+  })
   if (outcome === "busy") throw new OperationError("Node is still rebuilding. Check nodetool netstats.")
-  if (outcome === "interrupted") throw new OperationError("Ownership has changed meanwhile: try again")
+  if (outcome !== "done") throw new OperationError("The rebuild was aborted")
 }
 
 /** A node with one token gets another. Resolves with that token when the move has begun, or is over already. */
@@ -169,10 +196,12 @@ export async function moveToken(parts: MemberParts, text: string): Promise<strin
   if (own === undefined || own.tokens.length === 0) throw new OperationError("This node has not joined the ring.")
   if (own.tokens.length > 1) throw new OperationError("This node has more than one token and cannot be moved thusly.")
   if ((own.nextTokens ?? own.tokens).includes(token)) return token
-  if ([...nodes.values()].some((node) => node !== own && node.tokens.includes(token))) {
-    throw new OperationError(`target token ${token} is already owned by another node.`)
-  }
-  await begin(parts, "tokens", { ...own, tokens: [token] })
+  await begin(parts, "tokens", (snapshot, now) => {
+    if ([...snapshot.nodes.values()].some((node) => node !== now && node.tokens.includes(token))) {
+      throw new OperationError(`target token ${token} is already owned by another node.`)
+    }
+    return { ...now, tokens: [token] }
+  })
   return token
 }
 
@@ -180,13 +209,28 @@ export async function moveToken(parts: MemberParts, text: string): Promise<strin
 export async function joinRing(parts: MemberParts): Promise<void> {
   const own = parts.metadata.current().nodes.get(parts.self)
   if (own?.tokens.length !== 0) throw new UsageError("This node has already joined the ring.")
-  if (own.nextTokens === undefined) await begin(parts, "tokens", { ...own, tokens: parts.newTokens() })
+  if (own.nextTokens !== undefined) return
+  await begin(parts, "tokens", (_snapshot, now) => {
+    if (now.tokens.length > 0) throw new UsageError("This node has already joined the ring.")
+    return { ...now, tokens: parts.newTokens() }
+  })
 }
 
-/** What this node owns of a keyspace, for cleanup. Nothing may be removed while old owners take writes. */
+/** Resolves when `rangesToKeep` no longer refuses. */
+export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
+  const isOver = (snapshot: Snapshot): boolean => [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
+  return waitForMove(parts, { refusal: CLEANUP_UNSAFE, deadlineMs: parts.clock.monotonicMs() + WAIT_TIMEOUT_MS, isOver })
+}
+
+/** Not while old owners take writes, and not before the snapshot that follows a lowered replication factor. */
+function mayCleanUp(snapshot: Snapshot, keyspace: string, node: number): boolean {
+  return snapshot.move === null || (snapshot.move.step === "clean" && !isSnapshotDue(snapshot, keyspace, node))
+}
+
+/** What this node owns of a keyspace, for cleanup. */
 export function rangesToKeep({ self, metadata }: MemberParts, keyspace: string): readonly TokenRange[] {
   const snapshot = metadata.current()
-  if (snapshot.move !== null && snapshot.move.step !== "clean") throw new OperationError("Node is involved in cluster membership changes. Not safe to run cleanup.")
+  if (!mayCleanUp(snapshot, keyspace, self)) throw new OperationError(CLEANUP_UNSAFE)
   return ownedRanges(snapshot, keyspace, self)
 }
 
@@ -201,12 +245,30 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
   }
 }
 
-async function begin({ self, metadata, clock }: MemberParts, kind: MoveKind, descriptor: NodeDescriptor | null): Promise<void> {
-  // The last move may be over but for what nodes still remove.
-  const deadlineMs = clock.monotonicMs() + CLEAN_MS
-  while (metadata.current().move?.step === "clean" && clock.monotonicMs() < deadlineMs) await clock.sleep(50)
-  if (metadata.current().move !== null) {
-    throw new OperationError("Ownership is moving already: one node joins or leaves at a time. Try again when nodetool status shows all nodes as normal")
+/**
+ * Begins a move of this node after those that are in progress or queued. `prepare` checks it against the cluster as it
+ * is then, and returns what the node is to become.
+ */
+async function begin(
+  parts: MemberParts, kind: MoveKind, prepare: (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor | null,
+): Promise<void> {
+  const { self, metadata, clock } = parts
+  const deadlineMs = clock.monotonicMs() + WAIT_TIMEOUT_MS
+  const isOver = ({ move, nodes }: Snapshot): boolean =>
+    !nodes.has(self) || (move === null && ![...nodes.values()].some(({ lost }) => lost === "remove"))
+  for (;;) {
+    await waitForMove(parts, { refusal: MOVING, deadlineMs, isOver })
+    const snapshot = metadata.current()
+    const own = snapshot.nodes.get(self)
+    if (own === undefined && kind === "leave") return
+    if (own === undefined) throw new OperationError("This node has left the cluster.")
+    const lost = [...snapshot.nodes.values()].find((node) => node.lost === "replace")
+    if (lost !== undefined) throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} is yet to be removed or replaced`)
+    try {
+      return await propose(metadata, { kind: "beginMove", move: { kind, node: self, replaced: 0 }, descriptor: prepare(snapshot, own) })
+    } catch (error) {
+      // If another move has begun first, this one waits again.
+      if (!(error instanceof OperationError) || metadata.current().ringEpoch === snapshot.ringEpoch) throw error
+    }
   }
-  await propose(metadata, { kind: "beginMove", move: { kind, node: self, replaced: 0 }, descriptor })
 }

@@ -2,8 +2,13 @@
 import { ringTokens } from "../reports/cluster-reports.ts"
 import type { ReportParts } from "../reports/report-parts.ts"
 import {
+  abortBootstrap, abortDecommission, abortMove, abortMovement, abortRebuild, abortRemoval, abortReplication,
+} from "./abort-operations.ts"
+import {
   type MemberParts, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rebuild, removeNode, votersOf,
 } from "./member-operations.ts"
+import { failuresOf } from "./move-waits.ts"
+import { UsageError } from "./operation-error.ts"
 
 interface RingParts extends Pick<ReportParts, "system"> {
   readonly members: MemberParts
@@ -37,10 +42,24 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
     await joinRing(members)
     return {}
   },
+  abortmovement: async ({ members }) => ({ aborted: await abortMovement(members) }),
+  abortbootstrap: async ({ members }, parameters) => ({ aborted: await abortBootstrap(members, nodeNamed(parameters)) }),
+  abortdecommission: async ({ members }, parameters) => ({ aborted: await abortDecommission(members, nodeNamed(parameters)) }),
+  abortmove: async ({ members }, parameters) => ({ aborted: await abortMove(members, nodeNamed(parameters)) }),
+  abortremovenode: async ({ members }, parameters) => ({ aborted: await abortRemoval(members, nodeNamed(parameters)) }),
+  abortreplication: async ({ members }) => ({ aborted: await abortReplication(members) }),
+  abortrebuild: ({ members }) => ({ aborted: abortRebuild(members) }),
   moveprogress: ({ members }) => ({
     members: membersOf(members, null), self: members.hostId, tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
-    blockers: blockersOf(members),
+    blockers: blockersOf(members), failures: failuresOf(members),
+    removing: [...members.metadata.current().nodes.values()].filter(({ lost }) => lost === "remove").map(({ hostId }) => hostId),
   }),
   drain: async ({ members }) => ({ isNew: await members.drain() }),
-  netstats: ({ members }) => Promise.resolve({ mode: members.mode(), copies: members.mover.copies }),
+  netstats: ({ members }) => Promise.resolve({ mode: members.mode(), copies: members.mover.copies, failures: failuresOf(members) }),
+}
+
+function nodeNamed(parameters: URLSearchParams): string | null {
+  const [name, other] = ["node", "ip"].flatMap((key) => parameters.getAll(key))
+  if (other !== undefined) throw new UsageError("Only one of --node or --ip need to be set")
+  return name ?? null
 }

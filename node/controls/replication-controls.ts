@@ -1,7 +1,6 @@
 // Heartbeats, hints, the batch log, and catching up with the cluster.
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { OperationError, assassinate } from "../admin/member-operations.ts"
-import { operationParts } from "../operation-parts.ts"
+import { OperationError } from "../admin/member-operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 import { type Controls, wholeNumber } from "./control.ts"
 
@@ -31,11 +30,6 @@ export const REPLICATION_CONTROLS: Controls = {
   getbatchlogreplaythrottle: ({ coordinator }) => ({ kibibytesPerSecond: coordinator.batchReplay.bytesPerSecond / 1024 }),
   setbatchlogreplaythrottle: ({ coordinator }, parameters) => {
     coordinator.batchReplay.bytesPerSecond = wholeNumber(parameters, "value") * 1024
-  },
-  abortbootstrap: async (node, parameters) => {
-    const { state, listenAddress, listenPort } = memberAt(node, parameters.get("node") ?? parameters.get("ip") ?? "")
-    if (state !== "joining") throw new OperationError(`Can't abort bootstrap for ${listenAddress} since it is not bootstrapping`)
-    await assassinate(operationParts(node).members, `${listenAddress}:${listenPort}`)
   },
   reloadlocalschema: async ({ metadata }) => {
     if (!(await metadata.reachedNewest())) throw new OperationError("No majority could be asked for the newest schema")

@@ -11,6 +11,7 @@
 //
 // A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { mayBegin } from "../../coordinator/cluster/moves.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
@@ -149,7 +150,9 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   if (known === undefined && question.hasJoined) return ["refused", "This node has left the cluster, and does not come back with what it had"]
   if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
   // An earlier attempt to take the same place, whose disk is lost as well.
-  if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) return giveUp(host, rival)
+  if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {
+    return isAltering(metadata.state()) ? moveIn(host, question, nodes, dead) : giveUp(host, rival)
+  }
   // Members that start together may have been given each other's old addresses.
   if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node))) return ["refused", takenBy(rival)]
   if (known !== undefined) {
@@ -179,17 +182,39 @@ async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestio
   // It may just have died.
   if (dead !== undefined && heartbeats.isAlive(dead.node)) return ["later", `${replaced} is up: only a dead node can be replaced`]
   const state = metadata.state()
-  if (!mayBegin(state, dead, asked)) return dead === undefined ? MOVING : giveUp(host, dead)
+  // A replication move would remove a dead node that is given up, so the replacement becomes a part of that move.
+  const altering = dead !== undefined && dead.state !== "joining" && isAltering(state) ? state.move : null
+  const obstacle = dead !== undefined && altering !== null ? whyNotInMove(host, dead) : null
+  if (obstacle !== null) return ["later", obstacle]
+  if (altering === null && !mayBegin(state, dead, asked)) return dead === undefined ? MOVING : giveUp(host, dead)
   const isWishFree = asked.node > state.lastNode
   const node: NodeDescriptor = { ...asked, node: isWishFree ? asked.node : state.lastNode + 1, state: "joining", tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random) }
-  await metadata.propose({ kind: "beginMove", move: { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 }, descriptor: node })
+  const move = { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 } as const
+  await metadata.propose(altering === null
+    ? { kind: "beginMove", move, descriptor: node }
+    : { kind: "replaceInMove", move: altering.epoch, replaced: move.replaced, descriptor: node })
   log.info(`${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`)
   return ["welcome", node.node, JSON.stringify(metadata.state())]
 }
 
-/** The move that stands in the way may be waiting for this very node. */
-async function giveUp({ metadata }: Host, { node, lost }: NodeDescriptor): Promise<ControlMessage> {
-  if (lost === undefined) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+function isAltering({ move }: MetadataState): boolean {
+  return move?.kind === "replication" && move.step === "copy"
+}
+
+/** Why the dead node cannot be replaced as a part of the replication move; null: it can. */
+function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): string | null {
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
+  if (outdated !== null) return outdatedMessage(outdated, "Replacing a node during ALTER KEYSPACE")
+  const heir = metadata.state().nodes.find(({ state, tokens }) => state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
+  return heir !== undefined && heartbeats.isAlive(heir.node) ? `${heir.listenAddress} is replacing that node` : null
+}
+
+/** The move that stands in the way may be waiting for this very node, or be its removal: the replacement takes precedence. */
+async function giveUp({ metadata }: Host, { node, state, lost }: NodeDescriptor): Promise<ControlMessage> {
+  const { move } = metadata.state()
+  const isBeingRemoved = move?.kind === "remove" && move.node === node && move.step === "copy"
+  if (isBeingRemoved && metadata.outdatedMember(FEATURE_LEVEL.operations) === null) await metadata.propose({ kind: "abortMove", move: move.epoch })
+  else if (lost === undefined || (lost === "remove" && state === "normal")) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
   return MOVING
 }
 

@@ -35,7 +35,6 @@ const REPLICATION: readonly Verb[] = [
     name: "getbatchlogreplaythrottle", description: "print that limit",
     text: ({ kibibytesPerSecond }: { kibibytesPerSecond: number }) => `Batchlog replay throttle: ${kibibytesPerSecond} KB/s`,
   },
-  { name: "abortbootstrap", description: "forget a node that died while it joined", options: [["--node <id>", "its host id"], ["--ip <address>", "its address"]] },
   { name: "reloadlocalschema", alias: "resetlocalschema", description: "catch up with the cluster's schema" },
 ]
 

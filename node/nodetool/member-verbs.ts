@@ -1,5 +1,6 @@
 // The members of the cluster: who they are, and their coming and going.
 import type { Command } from "commander"
+import { abortedText, addAbortVerbs } from "./abort-verbs.ts"
 import { type PrintingAsk, type Parameters, UsageError, run } from "./ask.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
@@ -23,6 +24,10 @@ interface MoveProgress {
   readonly self: string
   readonly tokens: readonly string[]
   readonly blockers: readonly string[]
+  /** Why nodes fail to stream or clean up. Older releases send neither this nor the next field. */
+  readonly failures?: readonly string[]
+  /** Host ids of the nodes that are being removed, or queued for it. */
+  readonly removing?: readonly string[]
 }
 
 const POLL_MS = 500
@@ -44,17 +49,20 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
       }),
     )
   tool
-    .command("removenode <host>")
-    .description("remove a dead node by its host id; others copy what it had. `removenode status` prints whose removal goes on")
-    .action((host: string) =>
+    .command("removenode <host> [aborted]")
+    .description("remove a dead node by its host id; others copy what it had. `removenode status` prints whose removal goes on, "
+      + "`removenode abort [host]` aborts it")
+    .action((host: string, aborted: string | undefined) =>
       run(async () => {
+        if (host === "abort") return ask.print(abortedText(await ask("abortremovenode", aborted === undefined ? [] : [["node", aborted]])))
+        if (aborted !== undefined) throw new UsageError("too many arguments for 'removenode'. Expected 1 argument but got 2.")
         if (host === "force") throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
         if (host === "status") {
           const removed = (await membersOf([])).find(({ state, isUp }) => state === "leaving" && !isUp)
           return ask.print(`RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`)
         }
         await ask("removenode", [["host", host]])
-        await follow(ask, ({ members }) => !members.some(({ hostId, address, port }) => [hostId, address, `${address}:${port}`].includes(host)))
+        await follow(ask, (progress) => isRemoved(progress, host))
       }),
     )
   tool
@@ -75,16 +83,25 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
         await followOwn(ask, ({ tokens }) => tokens.length > 0)
       }),
     )
+  addAbortVerbs(tool, ask)
 }
 
-/** Waits for a move, and says whom it waits for. The move goes on when nodetool is ended. */
+function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
+  const member = members.find(({ hostId, address, port }) => [hostId, address, `${address}:${port}`].includes(host))
+  if (member !== undefined && removing?.includes(member.hostId) === false) throw new Error("The removal was aborted, or the node is being replaced")
+  return member === undefined
+}
+
+/** Waits for a move, and says what holds it up. The move goes on when nodetool is ended. */
 async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
   for (let told = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
     const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
     if (isDone(progress)) return
     const blockers = progress.blockers.join(", ")
-    if (blockers !== told && blockers !== "") ask.print(`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`)
-    told = blockers
+    const text = (blockers === "" ? "" : `Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`)
+      + (progress.failures ?? []).map((failure) => `${failure}. It is retried; nodetool abortmovement aborts the movement.\n`).join("")
+    if (text !== told) ask.print(text)
+    told = text
   }
 }
 
@@ -92,7 +109,7 @@ function followOwn(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean
   return follow(ask, (progress) => {
     if (isDone(progress)) return true
     if (progress.members.find(({ hostId }) => hostId === progress.self)?.state !== "normal") return false
-    throw new Error("The move was given up, since a dead node is being removed or replaced: try again after that")
+    throw new Error("The move was aborted, by an operator or because a dead node is being removed or replaced")
   })
 }
 

@@ -34,11 +34,13 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
 interface ListedStreams {
   readonly mode: string
   readonly copies: readonly CopyFigures[]
+  /** Of any node. Older releases do not send it. */
+  readonly failures?: readonly string[]
 }
 
 /** Tables that are copied already are not shown. How many bytes there will be nobody knows: ranges tell how far it is. */
-function streamsText({ mode, copies }: ListedStreams, isForPeople: boolean): string {
+function streamsText({ mode, copies, failures = [] }: ListedStreams, isForPeople: boolean): string {
   const lines = copies.filter(({ ranges, rangesDone }) => rangesDone < ranges).map(({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
     `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`)
-  return `Mode: ${mode}\n${lines.length === 0 ? "Not sending any streams.\n" : lines.join("")}`
+  return `Mode: ${mode}\n${lines.length === 0 ? "Not sending any streams.\n" : lines.join("")}${failures.map((line) => `${line}\n`).join("")}`
 }

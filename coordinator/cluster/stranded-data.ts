@@ -1,0 +1,26 @@
+// Finds changes of ownership that would leave a keyspace's data with no replica, while a node still has that data.
+import type { NodeDescriptor } from "../../data/topology.ts"
+import type { Snapshot } from "./cluster-metadata.ts"
+import { isLost } from "./moves.ts"
+import { type ReplicationOptions, factorOf, parseReplication } from "./replication.ts"
+
+/** Whether a keyspace with these options has a replica once the current move has ended and the node `without` is gone. */
+export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOptions, without = 0): boolean {
+  const replication = parseReplication(options, 0)
+  const willOwn = ({ node, state, lost, tokens, nextTokens = tokens }: NodeDescriptor): boolean =>
+    node !== without && (state === "normal" || state === "joining") && lost === undefined && nextTokens.length > 0
+  return [...nodes.values()].some((node) => willOwn(node) && factorOf(replication, node.dataCenter) > 0)
+}
+
+/**
+ * A keyspace that would have no replica left once the current move has ended and the node `without` is gone; null: none.
+ * Only keyspaces with tables count, and only if a replica that is not lost has their data now. `isDead`: the data of
+ * the node `without` is lost in any case.
+ */
+export function strandedKeyspace(snapshot: Snapshot, without = 0, isDead = false): string | null {
+  const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && node === without)
+  const stranded = snapshot.schemaDescriptor.keyspaces.find(({ name, tables, replication }) =>
+    tables.length > 0 && !hasFutureReplica(snapshot, replication, without)
+    && snapshot.ranges(name).some(({ placement }) => placement.read.some(hasData)))
+  return stranded?.name ?? null
+}

@@ -1,0 +1,61 @@
+// Why this node's part of a move keeps failing. The reason goes to the node's log and into the metadata, so that a command
+// that waits for the move on any other node can show it.
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
+import type { Move } from "../cluster/move.ts"
+import { tryToPropose } from "./move-leader.ts"
+
+/** A step is retried every second. Its failures are reported at most this often. */
+const REPORT_INTERVAL_MS = 60_000
+const MAX_REASON_LENGTH = 500
+
+export interface StepFailureOptions {
+  readonly self: NodeId
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly log: (line: string) => void
+}
+
+export class StepFailure {
+  readonly #options: StepFailureOptions
+  #last: { readonly move: Move; readonly reason: string; readonly atMs: number } | null = null
+
+  constructor(options: StepFailureOptions) {
+    this.#options = options
+  }
+
+  /** By node, for the current step. This node's own reason is there even if its disk cannot store the metadata entry. */
+  get reasons(): ReadonlyMap<NodeId, string> {
+    const { self, metadata } = this.#options
+    const { move } = metadata.current()
+    const reasons = new Map(Object.entries(move?.failures ?? {}).map(([node, reason]) => [Number(node), reason]))
+    if (this.#last !== null && this.#last.move.since === move?.since) reasons.set(self, this.#last.reason)
+    return new Map([...reasons].filter(([node]) => move?.done.includes(node) === false))
+  }
+
+  failed(move: Move, title: string, error: Error): void {
+    const { clock, log } = this.#options
+    const atMs = clock.monotonicMs()
+    if (this.#last?.move.since === move.since && atMs - this.#last.atMs < REPORT_INTERVAL_MS) return
+    const reason = `${move.step === "clean" ? "Cleanup" : "Streaming"} failed: ${error.message}`.slice(0, MAX_REASON_LENGTH)
+    this.#last = { move, reason, atMs }
+    log(`${title}: ${reason}; trying again`)
+    this.#publish(move, reason)
+  }
+
+  /** The node has made progress, so the last failure no longer holds the move up. */
+  recovered(move: Move): void {
+    this.#last = null
+    this.#publish(move, null)
+  }
+
+  #publish({ epoch, step }: Move, reason: string | null): void {
+    const { self, metadata } = this.#options
+    const { move } = metadata.current()
+    if (move?.epoch !== epoch || move.step !== step || (move.failures?.[self] ?? null) === reason) return
+    if (metadata.outdatedMember(FEATURE_LEVEL.operations) !== null) return
+    void tryToPropose(metadata, { kind: "stepFailed", move: epoch, step, node: self, reason })
+  }
+}

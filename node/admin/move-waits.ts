@@ -1,0 +1,63 @@
+// Commands wait for a range movement in progress. They fail with the reason when the movement is stuck, or takes too long.
+import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import type { Move } from "../../coordinator/cluster/move.ts"
+import { isLost } from "../../coordinator/cluster/moves.ts"
+import type { Mover } from "../../coordinator/moves/mover.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import { OperationError } from "./operation-error.ts"
+
+/** Longer than a restart of a node usually takes. */
+const STUCK_TIMEOUT_MS = 30_000
+const POLL_MS = 100
+
+export interface WaitParts {
+  readonly metadata: ClusterMetadata
+  readonly mover: Pick<Mover, "blockers" | "failures">
+  readonly clock: Clock
+  isAlive(node: number): boolean
+}
+
+export interface MoveWait {
+  /** The first sentence of the error. */
+  readonly refusal: string
+  readonly deadlineMs: number
+  /** `isStuck`: a node is down, or its part of the movement fails. */
+  isOver(snapshot: Snapshot, isStuck: boolean): boolean
+}
+
+/** Throws OperationError. */
+export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOver }: MoveWait): Promise<void> {
+  const { metadata, clock } = parts
+  for (let unstuckMs = clock.monotonicMs(); ; await clock.sleep(POLL_MS)) {
+    const snapshot = metadata.current()
+    const obstacles = [...downNodes(parts).map((address) => `${address} is down`), ...failuresOf(parts)]
+    if (isOver(snapshot, obstacles.length > 0)) return
+    const nowMs = clock.monotonicMs()
+    if (obstacles.length === 0) unstuckMs = nowMs
+    const name = snapshot.move === null ? "removenode" : moveName(snapshot, snapshot.move)
+    if (nowMs - unstuckMs >= STUCK_TIMEOUT_MS) throw new OperationError(`${refusal} The ${name} is stuck: ${obstacles.join("; ")}`)
+    if (nowMs >= deadlineMs) throw new OperationError(`${refusal} The ${name} is still in progress: try again when it has ended`)
+  }
+}
+
+/** Lines for the operator: the node's address, and why its part of the movement fails. */
+export function failuresOf({ metadata, mover }: Pick<WaitParts, "metadata" | "mover">): string[] {
+  const snapshot = metadata.current()
+  return [...mover.failures].filter(([node]) => !isLost(snapshot, node)).map(([node, reason]) => `${snapshot.nodes.get(node)?.listenAddress}: ${reason}`)
+}
+
+export function moveName({ nodes }: Snapshot, { kind, node }: Move): string {
+  const name = { join: "bootstrap", replace: "replacement", leave: "decommission", remove: "removal", tokens: "move", replication: "replication change" }[kind]
+  const address = nodes.get(node)?.listenAddress
+  return address === undefined ? name : `${name} of ${address}`
+}
+
+/** Every movement ends with a cleanup on all token owners, so any of them that is down holds it up. */
+function downNodes({ metadata, isAlive }: WaitParts): string[] {
+  const snapshot = metadata.current()
+  const { move } = snapshot
+  const isAwaited = (node: number): boolean => !isLost(snapshot, node) && !(move?.step === "clean" && move.done.includes(node))
+  return [...snapshot.nodes.values()]
+    .filter(({ node, tokens }) => (tokens.length > 0 || node === move?.node) && isAwaited(node) && !isAlive(node))
+    .map(({ listenAddress }) => listenAddress)
+}
