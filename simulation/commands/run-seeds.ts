@@ -73,7 +73,7 @@ function render(title: string, text: string, result: RunResult, { timeline, html
 
 function failureText({ failure }: RunResult): string {
   const step = failure?.step ?? null
-  return `${step === null ? "at the start" : `at line ${step.line}: ${step.text}`}\n${failure?.message}`
+  return `${step === null ? (failure?.place ?? "at the start") : `at line ${step.line}: ${step.text}`}\n${failure?.message}`
 }
 
 function figures(result: RunResult | SimulationResult): string {

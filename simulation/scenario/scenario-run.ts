@@ -21,8 +21,8 @@ const STEPS_PER_CONNECTION = 20
 const STEPS_AFTERWARDS = 5
 
 export interface RunResult {
-  /** Null: all held. `step`: at which it was found; null: before the first. */
-  readonly failure: { readonly message: string; readonly step: Step | null } | null
+  /** Null: all held. `step`: at which it was found; null: before the first. `place`: for a run without steps. */
+  readonly failure: { readonly message: string; readonly step: Step | null; readonly place?: string } | null
   readonly history: readonly HistoryEntry[]
 }
 

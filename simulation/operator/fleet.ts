@@ -1,0 +1,239 @@
+// The machines of a simulated cluster with their processes, disks, clocks and links. It carries out what it is told and
+// records how each start ended; what to do about a refused node is decided in supervisor.ts.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { OPERATIONS } from "../../node/admin/operations.ts"
+import { operationParts } from "../../node/operation-parts.ts"
+import type { NodePorts } from "../../node/ports.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
+import type { NodeParts } from "../../node/wire-node.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { assert } from "../../runtime/pure.ts"
+import type { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
+import type { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
+import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
+import { run as compact } from "../../storage/jobs/compact.ts"
+import { run as flush } from "../../storage/jobs/flush.ts"
+import { run as ingest } from "../../storage/jobs/ingest.ts"
+import { run as digest } from "../../storage/read/digest-job.ts"
+import { SimulatedCluster } from "../cluster.ts"
+import type { Plan } from "./plan.ts"
+
+/** Small, so that a full disk soon refuses writes and a disk copy is cheap. */
+export const SEGMENT_BYTES = 16 << 10
+
+export class Machine {
+  readonly id: number
+  readonly name: string
+  readonly address: string
+  readonly dataCenter: string
+  readonly rack: string
+  /** Whether a process should run on it. */
+  isOn = true
+  isCutOff = false
+  clockErrorMs = 0
+  /** Of the last process; empty: its disk is empty. */
+  hostId = ""
+  /** Given to the next start. */
+  options: Partial<NodeConfig> & { onStaleData?: "keep" | "replace" } = {}
+  /** Why the last start failed, until the supervisor has dealt with it. */
+  startError: Error | null = null
+  /** Null: no process runs. */
+  clock: SimulatedClock | null = null
+  /** Called when the process ends, for requests that it will never answer. */
+  readonly onEnd = new Set<() => void>()
+
+  constructor(id: number, dataCenter: string, rack: string) {
+    this.id = id
+    this.name = `node${id}`
+    this.address = `10.0.0.${id}`
+    this.dataCenter = dataCenter
+    this.rack = rack
+  }
+}
+
+export interface FleetEvents {
+  logged(actor: string, line: string): void
+  /** A bug in a node. */
+  failed(error: unknown): void
+}
+
+export class Fleet {
+  readonly cluster: SimulatedCluster
+  /** Those that are, or are to become, members. */
+  readonly machines: Machine[] = []
+  readonly #plan: Plan
+  readonly #events: FleetEvents
+  readonly #all: Machine[] = []
+  #newest: NodeParts["metadata"] | null = null
+
+  constructor(plan: Plan, events: FleetEvents) {
+    this.#plan = plan
+    this.#events = events
+    this.cluster = new SimulatedCluster({
+      seed: plan.seed, nodes: plan.nodes, simulation: { bodies: { flush, ingest, compact, digest } },
+      metadataLagMs: 20, owedPerEvent: 1, storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
+      warned: (id, line) => events.logged(`node${id}`, line),
+      configure: (id) => this.#configOf(this.#machine(id)), ports: (ports, process) => this.#portsOf(ports, process),
+    })
+  }
+
+  /** The machines whose node has started and accepts clients. */
+  get serving(): Machine[] {
+    return this.machines.filter(({ id }) => this.cluster.isRunning(id) && this.cluster.node(id).parts.isReady)
+  }
+
+  /** The metadata of the serving node with the highest epoch, or of the last one that was. */
+  get metadata(): NodeParts["metadata"] {
+    const all = this.serving.map((machine) => this.partsOf(machine).metadata)
+    this.#newest = all.toSorted((a, b) => b.current().epoch - a.current().epoch)[0] ?? this.#newest
+    assert(this.#newest !== null, "a node has served")
+    return this.#newest
+  }
+  get snapshot(): Snapshot {
+    return this.metadata.current()
+  }
+
+  /** The node runs, but its peers have refused it and it waits for the operator. */
+  isRefused(machine: Machine): boolean {
+    return this.cluster.isRunning(machine.id) && ((this.partsOf(machine) as { admission?: { refusal: unknown } }).admission?.refusal ?? null) !== null
+  }
+
+  partsOf({ id }: Machine): NodeParts {
+    return this.cluster.node(id).parts
+  }
+  diskOf({ id }: Machine): SimulatedDisk {
+    return this.cluster.simulation.disk(id)
+  }
+
+  /** A new machine with an empty disk, not yet started. */
+  add(dataCenter: string, rack?: string): Machine {
+    const place = this.machines.filter((machine) => machine.dataCenter === dataCenter).length
+    const machine = new Machine(this.#all.length + 1, dataCenter, rack ?? `rack${(place % this.#plan.racks) + 1}`)
+    this.#all.push(machine)
+    this.machines.push(machine)
+    this.#updateLinks(machine)
+    return machine
+  }
+
+  /** Switches the machine off for good. */
+  retire(machine: Machine): void {
+    this.kill(machine)
+    machine.isOn = false
+    if (this.machines.includes(machine)) this.machines.splice(this.machines.indexOf(machine), 1)
+  }
+
+  /** Returns at once. Does nothing while a process runs. */
+  start(machine: Machine): void {
+    machine.isOn = true
+    if (machine.clock !== null) return
+    const started = this.cluster.startNode(machine.id)
+    const { clock } = machine
+    started.then(() => {
+      if (machine.clock === clock) machine.options = {}
+      else if (machine.clock === null) this.cluster.kill(machine.id)
+    }, (error: unknown) => {
+      if (machine.clock !== clock) return
+      if (kindOfError(error) !== "expected") return this.#events.failed(error)
+      this.#events.logged(machine.name, `does not start: ${String(error)}`)
+      this.kill(machine)
+      machine.startError = error as Error
+    })
+  }
+
+  kill(machine: Machine): void {
+    if (machine.clock === null) return
+    this.checkForBugs()
+    machine.clock = null
+    this.cluster.kill(machine.id)
+    for (const ended of machine.onEnd) ended()
+    machine.onEnd.clear()
+  }
+
+  /** REQUIRES: no process runs on it. */
+  wipe(machine: Machine): void {
+    this.diskOf(machine).capacityBytes = null
+    this.diskOf(machine).removeTree(machine.name)
+    Object.assign(machine, { hostId: "", options: {}, startError: null })
+  }
+
+  setCutOff(machine: Machine, isCutOff: boolean): void {
+    if (machine.isCutOff === isCutOff) return
+    machine.isCutOff = isCutOff
+    this.#updateLinks(machine)
+  }
+
+  setClockError(machine: Machine, errorMs: number): void {
+    machine.clockErrorMs = errorMs
+    if (machine.clock !== null) machine.clock.skewMicros = errorMs * 1000
+  }
+
+  /** Runs an admin operation, as nodetool does. Resolves with the reason if it is refused, else with null. */
+  async operate(machine: Machine, verb: string, parameters: Record<string, string> = {}): Promise<string | null> {
+    const operation = OPERATIONS[verb]
+    if (operation === undefined) return `there is no operation ${verb}`
+    try {
+      const answer = operation(operationParts(this.partsOf(machine)), new URLSearchParams(parameters))
+      return (await this.whileRunning(machine, Promise.resolve(answer))) === null ? "the node has stopped" : null
+    } catch (error) {
+      if (kindOfError(error) !== "expected") this.#events.failed(error)
+      return String(error)
+    }
+  }
+
+  /** Resolves with null if the machine's process ends first. */
+  whileRunning<T>(machine: Machine, work: Promise<T>): Promise<T | null> {
+    return new Promise((resolve, reject) => {
+      const ended = (): void => resolve(null)
+      machine.onEnd.add(ended)
+      void work.then(resolve, reject).finally(() => machine.onEnd.delete(ended))
+    })
+  }
+
+  /** Nodes survive an unexpected exception in a request, and only count it. */
+  checkForBugs(): void {
+    const node = this.cluster.running.find(({ parts }) => parts.bugs.count > 0)
+    if (node !== undefined) this.#events.failed(new Error(`node${node.node} has logged an unexpected exception`))
+  }
+
+  #machine(id: number): Machine {
+    return this.#all[id - 1] as Machine
+  }
+
+  #updateLinks(machine: Machine): void {
+    const { hub } = this.cluster.simulation
+    for (const other of this.machines.filter((each) => each !== machine)) {
+      const isCut = machine.isCutOff || other.isCutOff
+      if (isCut === hub.isCut(machine.id, other.id)) continue
+      hub.cutOneWay(machine.id, other.id, isCut)
+      hub.cutOneWay(other.id, machine.id, isCut)
+    }
+  }
+
+  #configOf(machine: Machine): Partial<NodeConfig> {
+    const { tokensPerNode, keepsHints } = this.#plan
+    const { dataCenter, rack, options } = machine
+    const storage = {
+      ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: SEGMENT_BYTES, ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
+    }
+    // A node that is listed first may begin a cluster of its own, so its own address is left out.
+    const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)
+    return { dataCenter, rack, tokensPerNode, storage, seeds, begin: false, ...options }
+  }
+
+  #portsOf(ports: NodePorts, { node, clock }: SimulatedProcess): NodePorts {
+    const machine = this.#machine(node)
+    machine.clock = clock
+    clock.skewMicros = machine.clockErrorMs * 1000
+    // In an event of its own, so that the caller does not run on in a process that is dead.
+    const end = (): void => void clock.after(0, () => this.kill(machine))
+    const restart = { restart: end }
+    return {
+      ...ports, ...restart, exit: end,
+      openNetwork: (identity, member) => {
+        machine.hostId = identity.hostId
+        return ports.openNetwork(identity, member)
+      },
+    }
+  }
+}

@@ -1,0 +1,184 @@
+// The steps that operations are made of: waiting for the cluster, letting days pass, and faults that last a while.
+import type { Random } from "../../runtime/random.ts"
+import { oneIn, pick } from "./draws.ts"
+import { checkSchemas } from "./final-check.ts"
+import type { Machine } from "./fleet.ts"
+import { checkQuorums } from "./quorum-check.ts"
+import { type Factors, Supervisor } from "./supervisor.ts"
+import { Traffic } from "./traffic.ts"
+import { DAY_MS, HOUR_MS, type World } from "./world.ts"
+
+/** Scheduled repair is due every 2.5 days, and gets its turn after each jump. */
+const LONGEST_JUMP_MS = DAY_MS
+/** After a jump: enough for a heartbeat, and for a round of scheduled repair. */
+const AWAKE_MS = 700
+/** For an operation that a fault may be blocking. */
+const OPERATION_WAIT_MS = 12_000
+const STUCK_AFTER_MS = 150_000
+
+interface Fault {
+  /** It ends after so many more operations. */
+  operationsLeft: number
+  readonly machine: Machine
+  /** A slow link cannot last through a jump in time: messages would be delayed by days. */
+  readonly isBrief: boolean
+  readonly end: () => void | Promise<void>
+}
+
+export class Operator {
+  readonly world: World
+  readonly random: Random
+  readonly traffic: Traffic
+  readonly supervisor: Supervisor
+  #faults: Fault[] = []
+  #deferred: { operationsLeft: number; readonly run: () => Promise<void> }[] = []
+
+  constructor(world: World, random: Random) {
+    this.world = world
+    this.random = random.child("operator")
+    this.traffic = new Traffic(world, random.child("traffic"))
+    this.supervisor = new Supervisor(world, random.child("supervisor"))
+  }
+
+  /** The serving machines that no fault or decommission is working on. */
+  get healthy(): Machine[] {
+    return this.world.fleet.serving.filter((machine) =>
+      !this.supervisor.leaving.has(machine) && !this.#faults.some((fault) => fault.machine === machine))
+  }
+
+  get hasBriefFault(): boolean {
+    return this.#faults.some(({ isBrief }) => isBrief)
+  }
+
+  get factors(): Factors {
+    const { kind, factor, dataCenters } = this.world.fleet.snapshot.replication("ks")
+    return kind === "simple" ? { replication_factor: factor } : Object.fromEntries(dataCenters)
+  }
+
+  /** Registers a fault that has begun. It lasts through `operations` further operations. */
+  addFault(machine: Machine, operations: number, end: Fault["end"], isBrief = false): void {
+    this.#faults.push({ operationsLeft: operations, machine, end, isBrief })
+  }
+
+  /** Registers the second half of an operation, to be done after `operations` further operations. */
+  later(operations: number, run: () => Promise<void>): void {
+    this.#deferred.push({ operationsLeft: operations, run })
+  }
+
+  /** Call after each operation: ends the faults, and does the deferred steps, whose turn has come. */
+  async advance(isLast: boolean): Promise<void> {
+    await this.#endFaults((fault) => fault.operationsLeft-- <= 0)
+    const due = this.#deferred.filter((step) => step.operationsLeft-- <= 0 || isLast)
+    this.#deferred = this.#deferred.filter((step) => !due.includes(step))
+    for (const { run } of due) await run()
+  }
+
+  async wait(ms: number): Promise<void> {
+    await this.supervisor.until(() => false, ms)
+  }
+
+  /** Waits for what was begun, under client traffic. A fault may block it; then it goes on beside later operations. */
+  async finish(): Promise<void> {
+    this.traffic.start()
+    if (!(await this.supervisor.until(() => this.supervisor.unfinished === null, OPERATION_WAIT_MS))) return
+    if (this.#faults.every(({ machine }) => this.world.fleet.serving.includes(machine) && !machine.isCutOff)) {
+      this.supervisor.noteSettled()
+    }
+  }
+
+  /** After a range movement was requested: aborts it, leaves it running, or waits for it. */
+  async follow(): Promise<void> {
+    const { random, supervisor, world: { plan, fleet } } = this
+    const isAborted = plan.aborts && oneIn(random, 2)
+    if (!isAborted && !(plan.overlaps && oneIn(random, 2))) return this.finish()
+    this.traffic.start()
+    await supervisor.until(() => fleet.snapshot.move !== null, 2000)
+    await this.world.sleep(random.below(pick(random, [20, 200, 1000])))
+    if (!isAborted || fleet.serving.length === 0) return
+    supervisor.wantedFactors = null
+    for (const machine of supervisor.leaving.keys()) supervisor.leaving.set(machine, null)
+    const refusal = await fleet.operate(pick(random, fleet.serving), "abortmovement")
+    this.world.note(`  abortmovement${refusal === null ? "" : `: ${refusal}`}`)
+    await this.finish()
+  }
+
+  /** Ends all faults and waits for all operations. Fails the run if they do not end. */
+  async settle(): Promise<void> {
+    const { supervisor, world } = this
+    await this.#endFaults(() => true)
+    for (const deadlineMs = world.nowMs + STUCK_AFTER_MS; world.nowMs < deadlineMs; ) {
+      if (await supervisor.until(() => supervisor.unfinished === null, OPERATION_WAIT_MS)) return supervisor.noteSettled()
+    }
+    world.fail(`the cluster is stuck: ${supervisor.unfinished}`)
+  }
+
+  /** Stops the clients, and checks every quorum. */
+  async check(): Promise<void> {
+    await this.traffic.stop()
+    await checkQuorums(this.world)
+  }
+
+  async checkSettled(): Promise<void> {
+    await this.settle()
+    checkSchemas(this.world)
+    await this.check()
+  }
+
+  /** Jumps ahead in steps. The nodes run for a moment after each, and now and then flush and compact. */
+  async passTime(ms: number): Promise<void> {
+    const { world, random } = this
+    if (ms === 0) return
+    await this.#endFaults(({ isBrief }) => isBrief)
+    if (ms >= HOUR_MS) world.note(`  ${ms >= DAY_MS ? `${ms / DAY_MS} days` : `${ms / HOUR_MS} hours`} pass`)
+    for (let leftMs = ms; leftMs > 0; leftMs -= LONGEST_JUMP_MS) {
+      await this.traffic.stop()
+      await this.supervisor.quiet()
+      world.fleet.cluster.simulation.scheduler.jump(Math.min(leftMs, LONGEST_JUMP_MS) * 1000)
+      await this.wait(AWAKE_MS)
+      if (ms >= DAY_MS && oneIn(random, leftMs <= LONGEST_JUMP_MS ? 1 : 8)) await this.compact()
+    }
+  }
+
+  async compact(): Promise<void> {
+    const { fleet } = this.world
+    let running = 0
+    for (const machine of fleet.serving) {
+      running++
+      void fleet.operate(machine, "flush", { keyspace: "ks" })
+        .then((refusal) => refusal ?? fleet.operate(machine, "compact", { keyspace: "ks" })).then(() => running--)
+    }
+    await this.supervisor.until(() => running === 0, 2000)
+  }
+
+  /** A node is down for a moment and misses some writes. */
+  async missWrites(): Promise<void> {
+    const { world, healthy } = this
+    if (healthy.length === 0) return
+    const machine = pick(this.random, healthy)
+    world.note(`restart ${machine.name}, which misses writes`)
+    world.fleet.kill(machine)
+    await this.traffic.burst(500)
+    await this.traffic.stop()
+    world.fleet.start(machine)
+    await this.supervisor.until(() => world.fleet.serving.includes(machine), 3000)
+  }
+
+  /** Starts the node, in some cases before its network is up. */
+  async start(machine: Machine, isNetworkLate: boolean): Promise<void> {
+    const { world } = this
+    if (!world.fleet.machines.includes(machine)) return
+    world.note(`  start ${machine.name}${isNetworkLate ? ", with its network down" : ""}`)
+    world.fleet.setCutOff(machine, isNetworkLate)
+    world.fleet.start(machine)
+    if (!isNetworkLate) return
+    await this.wait(pick(this.random, [500, 3000, 6000]))
+    world.note(`  the network of ${machine.name} comes up`)
+    world.fleet.setCutOff(machine, false)
+  }
+
+  async #endFaults(isOver: (fault: Fault) => boolean): Promise<void> {
+    const over = this.#faults.filter(isOver)
+    this.#faults = this.#faults.filter((fault) => !over.includes(fault))
+    for (const { end } of over) await end()
+  }
+}

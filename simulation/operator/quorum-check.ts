@@ -1,0 +1,104 @@
+// Reads every row through every possible quorum of its replicas.
+//
+// A client's read would repair the replicas that it asks, and so hide a loss from the next quorum. Here each replica is
+// read once, locally, and the answers are merged for each quorum by the coordinator's own merge, without any repair.
+// A quorum is possible if a coordinator could choose it now: its replicas serve, and the coordinator sees them as up.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { quorum } from "../../coordinator/cluster/consistency.ts"
+import { type ReplicaAnswer, mergeAnswers } from "../../coordinator/reads/read-merge.ts"
+import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
+import { readResponse } from "../../coordinator/reads/response-reader.ts"
+import { sumOfShards } from "../../data/counters.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
+import { decodeClustering } from "../../data/row-format.ts"
+import type { TableSchema } from "../../data/schema.ts"
+import type { NodeParts } from "../../node/wire-node.ts"
+import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
+import { wholeTable } from "../cluster.ts"
+import type { Value } from "./model.ts"
+import { type World, numberOf, placementOf } from "./world.ts"
+
+export interface FoundRow {
+  /** The partition key, then the clustering columns. */
+  readonly key: readonly number[]
+  /** Of the only regular column. */
+  readonly value: Value
+}
+
+/** What one quorum answers about one partition. */
+export interface QuorumAnswer {
+  readonly reader: string
+  readonly partition: number
+  readonly rows: readonly FoundRow[]
+}
+
+/** Fails the run at the first row that the model does not allow. REQUIRES: no client statement is running. */
+export async function checkQuorums(world: World): Promise<void> {
+  const { model } = world
+  for (const table of world.fleet.snapshot.schema.keyspaces.get("ks")?.tables.values() ?? []) {
+    if (table.kind !== "table" || table.name === "bulk") continue
+    const expected = Map.groupBy(model.rowsOf(table.name), ({ k }) => k)
+    for (const { reader, partition, rows } of await readQuorums(world, table, [...expected.keys()])) {
+      const foreign = rows.find(({ key: [, c = 0] }) => model.find(table.name, partition, c) === null)
+      if (foreign !== undefined) {
+        world.fail(`${reader} finds a row in ks.${table.name} that was never written to it: ${JSON.stringify(foreign)}`)
+      }
+      for (const row of expected.get(partition) ?? []) {
+        world.expectValue(row, rows.find(({ key }) => key[1] === row.c)?.value ?? null, reader)
+      }
+    }
+  }
+}
+
+/** Of these partitions and of all that some replica holds. Empty if the metadata changes meanwhile. */
+export async function readQuorums(world: World, table: TableSchema, partitions: readonly number[]): Promise<QuorumAnswer[]> {
+  const { snapshot } = world.fleet
+  const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + world.nowMs) / 1000))
+  const nodes = readableNodes(world, snapshot)
+  const answers = await Promise.all(nodes.map((parts) => readReplica(world, parts, command)))
+  if (world.fleet.snapshot !== snapshot || answers.includes(null)) return []
+  const replication = snapshot.replication("ks")
+  const size = quorum((replication.readers ?? replication).factor)
+  const byNode = new Map((answers as ReplicaAnswer[]).map(({ node, partitions: held }) =>
+    [node, new Map(held.map((partition) => [partition.key.readInt32BE(), partition]))]))
+  const keys = new Set([...partitions, ...[...byNode.values()].flatMap((held) => [...held.keys()])])
+  return [...keys].flatMap((partition) => {
+    const replicas = placementOf(snapshot, partition).read.filter((node) => byNode.has(node))
+    return subsets(replicas, size).map((members) => {
+      const versions = members.map((node) => ({ node, partitions: [byNode.get(node)?.get(partition) ?? []].flat() }))
+      const addresses = members.map((node) => snapshot.nodes.get(node)?.listenAddress)
+      return { reader: `the quorum of ${addresses.join(", ")}`, partition, rows: mergedRows(command, partition, versions) }
+    })
+  })
+}
+
+/** The nodes that the best-connected coordinator can read from. */
+function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
+  const current = fleet.serving.filter(({ isCutOff }) => !isCutOff).map((machine) => fleet.partsOf(machine))
+    .filter(({ metadata }) => metadata.current().epoch === epoch)
+  const views = current.map((one) => current.filter((other) => one === other || one.heartbeats.isAlive(other.self)))
+  return views.toSorted((a, b) => b.length - a.length)[0] ?? []
+}
+
+async function readReplica({ fleet }: World, parts: NodeParts, { table, ...rest }: ReadCommand): Promise<ReplicaAnswer | null> {
+  const own = parts.metadata.current().schema.tableById(table.id)
+  const machine = fleet.machines.find(({ hostId }) => hostId === parts.identity.hostId)
+  if (own === null || machine === undefined) return null
+  const writer = new ResponseWriter()
+  const reading = Promise.resolve(parts.store.read({ ...rest, table: own }, writer)).then(() => true)
+  if ((await fleet.whileRunning(machine, reading)) === null) return null
+  return { node: parts.self, partitions: readResponse(writer.out.take()) }
+}
+
+function mergedRows(command: ReadCommand, partition: number, versions: readonly ReplicaAnswer[]): FoundRow[] {
+  const rows = mergeAnswers(command, versions).partitions[0]?.rows ?? []
+  return rows.filter(({ live }) => live).map(({ row: { clustering, cells } }) => ({
+    key: [partition, ...decodeClustering(clustering).map((bytes) => bytes.readInt32BE())],
+    value: numberOf(command.table.name === "counters" ? sumOfShards(cells) : (cells[0]?.value ?? null)),
+  }))
+}
+
+function subsets<T>(items: readonly T[], size: number): T[][] {
+  if (size === 0) return [[]]
+  return items.flatMap((first, index) => subsets(items.slice(index + 1), size - 1).map((rest) => [first, ...rest]))
+}

@@ -1,0 +1,194 @@
+// Operations that change the members or the replication. Each resolves with false if it is not possible now.
+import { oneIn, pick, shuffled } from "./draws.ts"
+import type { Machine } from "./fleet.ts"
+import type { Operator } from "./operator.ts"
+import { type Factors, replicationText } from "./supervisor.ts"
+import { DAY_MS, HOUR_MS } from "./world.ts"
+
+const MOST_MACHINES = 6
+
+export async function addNode(operator: Operator): Promise<boolean> {
+  const { fleet } = operator.world
+  if (fleet.machines.length >= MOST_MACHINES) return false
+  startNew(operator, shortDataCenter(operator) ?? pick(operator.random, fleet.machines).dataCenter)
+  await operator.follow()
+  return true
+}
+
+/** Adds nodes until every data centre has as many as its replication factor. */
+export async function addMissingNodes(operator: Operator): Promise<void> {
+  for (let left = MOST_MACHINES; left > 0; left--) {
+    const dataCenter = shortDataCenter(operator)
+    if (dataCenter === null) return
+    startNew(operator, dataCenter)
+    operator.traffic.start()
+    await operator.checkSettled()
+  }
+}
+
+export async function removeNode(operator: Operator): Promise<boolean> {
+  const machine = await destroyMachine(operator)
+  if (machine === null) return false
+  operator.world.note(`removenode ${machine.name}`)
+  operator.world.fleet.retire(machine)
+  await operator.follow()
+  if (shortDataCenter(operator) !== null && !oneIn(operator.random, 4)) await addNode(operator)
+  return true
+}
+
+export async function replaceNode(operator: Operator): Promise<boolean> {
+  const { world, world: { fleet }, random } = operator
+  const dead = await destroyMachine(operator)
+  if (dead === null) return false
+  const { hostId } = dead
+  const heir = oneIn(random, 2) ? dead : fleet.add(dead.dataCenter, dead.rack)
+  world.note(`replace ${dead.name} by ${heir === dead ? "an empty disk" : heir.name}`)
+  if (heir === dead) fleet.wipe(dead)
+  else fleet.retire(dead)
+  heir.options = { replace: hostId }
+  fleet.start(heir)
+  await operator.follow()
+  return true
+}
+
+export async function decommission(operator: Operator): Promise<boolean> {
+  const { world, supervisor, healthy, random } = operator
+  if (healthy.length < 3) return false
+  const machine = pick(random, healthy)
+  const others = world.fleet.machines.filter((other) => other !== machine && !supervisor.leaving.has(other))
+  const isForced = shortDataCenter(operator, others) !== null
+  if (isForced && (!oneIn(random, 2) || !others.some(({ dataCenter }) => dataCenter === machine.dataCenter))) return false
+  world.note(`decommission ${machine.name}${isForced ? " --force" : ""}`)
+  supervisor.leaving.set(machine, isForced ? { force: "true" } : {})
+  // No other node takes its place as a replica.
+  if (isForced) supervisor.loseCopy(machine)
+  await operator.follow()
+  return true
+}
+
+export async function moveToken(operator: Operator): Promise<boolean> {
+  const token = String(BigInt(operator.random.uint32() | 0) * 2n ** 32n + 1n)
+  return command(operator, "move", { token })
+}
+
+export function rebuild(operator: Operator): Promise<boolean> {
+  const { dataCenter } = pick(operator.random, operator.world.fleet.machines)
+  return command(operator, "rebuild", oneIn(operator.random, 2) ? {} : { datacenter: dataCenter })
+}
+
+export async function alterKeyspace(operator: Operator): Promise<boolean> {
+  const { world: { fleet }, random, supervisor } = operator
+  const sizes = [...Map.groupBy(fleet.machines, ({ dataCenter }) => dataCenter)]
+  const draw = (most: number): number => Math.min(most, pick(random, [1, 2, 2, 3, 3, 3, 4]))
+  const factors = sizes.length === 1 && oneIn(random, 2) ? { replication_factor: draw(fleet.machines.length) }
+    : Object.fromEntries(sizes.map(([name, { length }]) => [name, draw(Math.min(length, sizes.length === 1 ? 4 : 3))]))
+  if (oneIn(random, 4)) {
+    // A mistake that would leave no replica. If it is accepted, the operator notices and corrects it.
+    alter(operator, pick<Factors>(random, [{ replication_factor: 0 }, { dc1: 0 }, { nowhere: 3 }]))
+    await operator.traffic.stop()
+    await supervisor.until(() => supervisor.unfinished === null, 5000)
+  }
+  alter(operator, factors)
+  await operator.follow()
+  return true
+}
+
+/** Adds a second data centre, or loses one of two. */
+export async function changeDataCenters(operator: Operator): Promise<boolean> {
+  const names = new Set(operator.world.fleet.machines.map(({ dataCenter }) => dataCenter))
+  if (names.size > 1) return loseDataCenter(operator, pick(operator.random, [...names]))
+  const { world, world: { fleet }, random } = operator
+  const [old = ""] = names
+  if (fleet.machines.length > 4) return false
+  const factor = Math.min(3, fleet.snapshot.replication("ks").factor)
+  alter(operator, { [old]: factor })
+  await operator.checkSettled()
+  const [name, count] = [old === "dc1" ? "dc2" : "dc1", pick(random, [1, 2, 2, 3])]
+  world.note(`add data centre ${name}`)
+  const added = Array.from({ length: count }, () => startNew(operator, name))
+  await operator.settle()
+  alter(operator, { [old]: factor, [name]: count })
+  await operator.supervisor.until(() => operator.supervisor.wantedFactors === null, 2000)
+  // Cassandra's procedure, which here has to wait for the movement that ALTER KEYSPACE has begun.
+  for (const machine of added.filter((each) => fleet.serving.includes(each))) {
+    void fleet.operate(machine, "rebuild", { datacenter: old })
+  }
+  await operator.follow()
+  return true
+}
+
+async function loseDataCenter(operator: Operator, name: string): Promise<boolean> {
+  const { world, world: { fleet }, supervisor } = operator
+  await operator.checkSettled()
+  const { [name]: _, ...left } = operator.factors
+  const lost = fleet.machines.filter(({ dataCenter }) => dataCenter === name)
+  if (Object.keys(left).length === 0 || lost.length === fleet.machines.length) return false
+  await operator.traffic.burst()
+  world.note(`lose data centre ${name}, and remove ${lost.map((machine) => machine.name).join(", ")}`)
+  for (const machine of lost) supervisor.loseData(machine)
+  for (const machine of shuffled(operator.random, lost)) fleet.retire(machine)
+  alter(operator, left)
+  await operator.checkSettled()
+  return true
+}
+
+/** The data centre that has fewer of these machines than replicas; null: none. */
+function shortDataCenter(operator: Operator, machines = operator.world.fleet.machines): string | null {
+  for (const [name, factor] of Object.entries(operator.factors)) {
+    const isSimple = name === "replication_factor"
+    const { length } = machines.filter(({ dataCenter }) => isSimple || dataCenter === name)
+    if (length < factor) return isSimple ? (machines[0]?.dataCenter ?? null) : name
+  }
+  return null
+}
+
+/** A machine whose data may be destroyed now; null: there is none. Sometimes more are lost than QUORUM tolerates. */
+export function chooseVictim({ healthy, supervisor, random }: Operator): Machine | null {
+  const lost = supervisor.lostMembers
+  const intact = healthy.filter(({ hostId }) => !lost.some((member) => member.hostId === hostId))
+  const victims = intact.filter((one) => intact.some((other) => other !== one && other.dataCenter === one.dataCenter))
+  if (victims.length === 0 || ((lost.length > 0 || intact.length < 3) && !oneIn(random, 3))) return null
+  return pick(random, victims)
+}
+
+/** A machine dies for good. Some time may pass before the operator acts. */
+async function destroyMachine(operator: Operator): Promise<Machine | null> {
+  const machine = chooseVictim(operator)
+  if (machine === null) return null
+  operator.world.note(`${machine.name} dies and its disk is lost`)
+  operator.supervisor.loseData(machine)
+  operator.world.fleet.kill(machine)
+  machine.isOn = false
+  await operator.traffic.burst(100)
+  await operator.passTime(pick(operator.random, [0, 0, 0, 4 * HOUR_MS, 2 * DAY_MS]))
+  return machine
+}
+
+function startNew({ world }: Operator, dataCenter: string): Machine {
+  const machine = world.fleet.add(dataCenter)
+  world.note(`add ${machine.name} in ${dataCenter}, ${machine.rack}`)
+  world.fleet.start(machine)
+  return machine
+}
+
+function alter({ world, supervisor }: Operator, factors: Factors): void {
+  world.note(`ALTER KEYSPACE ks WITH replication = ${replicationText(factors)}`)
+  supervisor.wantedFactors = factors
+}
+
+/** An admin operation that is tried once, on any node. */
+async function command(operator: Operator, verb: string, parameters: Record<string, string>): Promise<boolean> {
+  const { world, healthy } = operator
+  if (healthy.length === 0) return false
+  const machine = pick(operator.random, healthy)
+  world.note(`${verb} ${machine.name} ${Object.values(parameters).join(" ")}`)
+  let isAnswered = false
+  void world.fleet.operate(machine, verb, parameters).then((refusal) => {
+    isAnswered = true
+    if (refusal !== null) world.note(`  ${verb} ${machine.name}: ${refusal}`)
+  })
+  operator.traffic.start()
+  await operator.supervisor.until(() => isAnswered, 2000)
+  await operator.follow()
+  return true
+}

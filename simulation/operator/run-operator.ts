@@ -1,0 +1,103 @@
+// The operator workload: a sequence of operations over simulated weeks, under client traffic, with every quorum checked
+// after each operation. The same plan gives the same run, event for event. docs/scenarios.md describes it for users.
+import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import type { SimulationResult } from "../scenario/simulate.ts"
+import { oneIn, pick } from "./draws.ts"
+import { checkConvergence, checkTables, readSerially } from "./final-check.ts"
+import { fillDisk, outage, setWrongClock, slowLink } from "./machine-faults.ts"
+import { Operator } from "./operator.ts"
+import type { OperationKind, Plan } from "./plan.ts"
+import { restoreAll, restoreOne } from "./restores.ts"
+import * as ring from "./ring-operations.ts"
+import { changeSchema } from "./schema-changes.ts"
+import { replicationText } from "./supervisor.ts"
+import { SCHEMA } from "./traffic.ts"
+import { DAY_MS, HOUR_MS, World, timeText } from "./world.ts"
+
+const OPERATIONS: Readonly<Record<OperationKind, (operator: Operator) => Promise<boolean>>> = {
+  "add": ring.addNode,
+  "remove": ring.removeNode,
+  "decommission": ring.decommission,
+  "replace": ring.replaceNode,
+  "move": ring.moveToken,
+  "rebuild": ring.rebuild,
+  "alter-keyspace": ring.alterKeyspace,
+  "data-center": ring.changeDataCenters,
+  "schema": changeSchema,
+  "restore-one": restoreOne,
+  "restore-all": restoreAll,
+  "full-disk": fillDisk,
+  "wrong-clock": setWrongClock,
+  "outage": outage,
+  "slow-link": slowLink,
+}
+const PAUSES_MS = [0, 0, 0, 0, HOUR_MS, DAY_MS, 3 * DAY_MS, 5 * DAY_MS]
+const LAST_PAUSES_MS = [0, 3 * DAY_MS, 7 * DAY_MS, 11 * DAY_MS]
+const DRAWS_PER_OPERATION = 4
+const LIMITS = { maxMs: Infinity, maxEvents: 20_000_000 }
+
+/** REQUIRES: one at a time. */
+export async function runOperator(plan: Plan): Promise<SimulationResult> {
+  const world = new World(plan)
+  const { scheduler, trace } = world.fleet.cluster.simulation
+  let isOver = false
+  try {
+    await withAmbientStubs(() => {
+      void run(new Operator(world, new SimulatedRandom(`operator ${plan.seed}`))).then(() => (isOver = true))
+      return scheduler.run(() => isOver || world.failure !== null, LIMITS)
+    })
+  } catch (error) {
+    world.fail(error instanceof Error ? String(error.stack) : String(error))
+  }
+  const failure = world.failure === null ? null : {
+    message: `${world.failure}\noperations:\n${world.operations.join("\n")}`, step: null, place: `on ${timeText(world.nowMs)}`,
+  }
+  return { failure, history: world.history.entries, events: scheduler.eventCount, trace: trace.hash() }
+}
+
+async function run(operator: Operator): Promise<void> {
+  const { world: { plan }, random, traffic } = operator
+  await begin(operator)
+  for (let left = plan.operations; left > 0; left--) {
+    await traffic.burst()
+    if (oneIn(random, 3)) await operator.missWrites()
+    for (let draws = DRAWS_PER_OPERATION; draws > 0; draws--) if (await OPERATIONS[pick(random, plan.kinds)](operator)) break
+    await operator.advance(left === 1)
+    if (plan.overlaps && oneIn(random, 2)) continue
+    await operator.finish()
+    await operator.check()
+    if (!operator.hasBriefFault) await operator.passTime(pick(random, PAUSES_MS))
+  }
+  await end(operator)
+}
+
+async function begin({ world, world: { fleet, plan } }: Operator): Promise<void> {
+  const machines = Array.from({ length: plan.nodes }, () => fleet.add("dc1"))
+  for (const machine of machines) {
+    machine.options = { begin: machine.id === 1 }
+    fleet.start(machine)
+  }
+  while (fleet.serving.length < plan.nodes || !fleet.cluster.isWhole) await world.sleep(20)
+  const factors = { [plan.strategy === "SimpleStrategy" ? "replication_factor" : "dc1"]: plan.factor }
+  world.note(`start ${plan.nodes} nodes with replication ${replicationText(factors)}${plan.keepsHints ? "" : ", without hints"}`)
+  for (const text of [`CREATE KEYSPACE ks WITH replication = ${replicationText(factors)}`, ...SCHEMA]) {
+    const { error } = await world.ask(pick(fleet.cluster.simulation.random, machines), text)
+    if (error !== "") world.fail(`${error} for ${text}`)
+  }
+}
+
+async function end(operator: Operator): Promise<void> {
+  const { world, random, traffic } = operator
+  await operator.checkSettled()
+  await ring.addMissingNodes(operator)
+  await operator.passTime(pick(random, LAST_PAUSES_MS))
+  await operator.checkSettled()
+  world.note("final checks")
+  await readSerially(world, traffic, random)
+  await operator.check()
+  await checkConvergence(world)
+  if (!(await changeSchema(operator, false))) world.fail("the cluster is stuck: CREATE TABLE fails")
+  await operator.checkSettled()
+  checkTables(world)
+}

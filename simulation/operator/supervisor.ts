@@ -1,0 +1,211 @@
+// The operator's routine, as docs/recovery.md describes it: it repeats commands until they take effect, restarts nodes
+// that have ended, and answers each refusal. Operations only state what is wanted; `attend` works towards it.
+//
+//   what it sees                                  what it does
+//   a machine that is on has no process           starts it
+//   a node is refused for its stale data          starts it with on_stale_data: keep after a full restore, else replace
+//   a node is refused and is not a member         empties its disk, and replaces the member at its address or retires it
+//   a member has no machine                       removenode
+import { quorum } from "../../coordinator/cluster/consistency.ts"
+import type { NodeDescriptor } from "../../data/topology.ts"
+import { JoinRefusedError } from "../../node/members/membership.ts"
+import { SupersededError } from "../../node/members/self-replacement.ts"
+import type { Random } from "../../runtime/random.ts"
+import { pick } from "./draws.ts"
+import type { Machine } from "./fleet.ts"
+import { type World, placementOf } from "./world.ts"
+
+/** Replicas by data centre, or under "replication_factor" for SimpleStrategy. */
+export type Factors = Readonly<Record<string, number>>
+
+const ATTEND_EVERY_MS = 100
+const RETRY_MS = 1000
+
+export class Supervisor {
+  /** Machines that are to be decommissioned, with the command's parameters; null: an abort was tried. */
+  readonly leaving = new Map<Machine, Record<string, string> | null>()
+  /** Host ids whose disks were restored together: such a copy is the best that there is. */
+  readonly restored = new Set<string>()
+  /** Null: no ALTER KEYSPACE is outstanding. */
+  wantedFactors: Factors | null = null
+  readonly #world: World
+  readonly #random: Random
+  readonly #lostHosts = new Set<string>()
+  readonly #notBeforeMs = new Map<string, number>()
+  #altering: Promise<void> | null = null
+  #leastQuorum = Infinity
+
+  constructor(world: World, random: Random) {
+    this.#world = world
+    this.#random = random
+  }
+
+  /** Members whose data is gone, and that are not yet removed or replaced. */
+  get lostMembers(): NodeDescriptor[] {
+    return [...this.#world.fleet.snapshot.nodes.values()].filter(({ hostId }) => this.#lostHosts.has(hostId))
+  }
+
+  /** What keeps the cluster from being settled; null: nothing. Machines that are off or cut off are left out. */
+  get unfinished(): string | null {
+    const { fleet } = this.#world
+    const { move, epoch, nodes } = fleet.snapshot
+    const { serving } = fleet
+    const reachable = fleet.machines.filter(({ isOn, isCutOff }) => isOn && !isCutOff)
+    if (move !== null) return `a range movement does not end: ${JSON.stringify(move)}`
+    if (this.wantedFactors !== null) return "ALTER KEYSPACE does not succeed"
+    if (this.leaving.size > 0) return "a decommission does not end"
+    if (this.#orphans().length > 0) return "removenode does not end"
+    for (const machine of reachable) {
+      if (!serving.includes(machine)) return `${machine.name} does not serve`
+      const { metadata, heartbeats, self } = fleet.partsOf(machine)
+      if (metadata.current().epoch !== epoch) return `${machine.name} stays at epoch ${metadata.current().epoch} of ${epoch}`
+      if (nodes.get(self)?.hostId !== machine.hostId) return `${machine.name} serves though it is not a member`
+      const down = reachable.find((other) => other !== machine && serving.includes(other) && !heartbeats.isAlive(fleet.partsOf(other).self))
+      if (down !== undefined) return `${machine.name} sees ${down.name} as down`
+    }
+    return null
+  }
+
+  /** Attends to the cluster until the condition holds. Resolves with false if the time runs out first. */
+  async until(isDone: () => boolean, maxMs: number): Promise<boolean> {
+    const world = this.#world
+    for (const deadlineMs = world.nowMs + maxMs; world.nowMs < deadlineMs; await world.sleep(ATTEND_EVERY_MS)) {
+      this.attend()
+      if (isDone()) return true
+    }
+    return false
+  }
+
+  /** Resolves when no statement of its own is running, so that time may jump. */
+  async quiet(): Promise<void> {
+    await this.#altering
+  }
+
+  attend(): void {
+    const { fleet } = this.#world
+    fleet.checkForBugs()
+    this.#noteQuorum()
+    for (const machine of fleet.machines.filter(({ isOn }) => isOn)) this.#keepRunning(machine)
+    const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
+    if (coordinators.length === 0) return
+    for (const [machine, parameters] of this.leaving) this.#decommission(machine, parameters)
+    for (const { hostId } of this.#orphans()) {
+      if (this.#isDue(hostId)) void fleet.operate(pick(this.#random, coordinators), "removenode", { host: hostId })
+    }
+    if (this.wantedFactors !== null && this.#altering === null && this.#isDue("alter")) {
+      this.#altering = this.#alter(pick(this.#random, coordinators), this.wantedFactors)
+    }
+  }
+
+  /** The operator has destroyed or given up the machine's data. */
+  loseData({ hostId }: Machine): void {
+    this.#noteQuorum()
+    this.#countLoss(hostId, this.#leastQuorum)
+  }
+
+  /** The machine's copies go away without a successor, though its disk is intact. */
+  loseCopy(machine: Machine): void {
+    this.loseData(machine)
+    this.#lostHosts.delete(machine.hostId)
+  }
+
+  /** Call when the cluster is settled. Losses so far stop counting if every range has all its replicas. */
+  noteSettled(): void {
+    const { fleet: { snapshot }, model } = this.#world
+    const { factor } = snapshot.replication("ks")
+    if (this.lostMembers.length > 0 || snapshot.ranges("ks").some(({ placement }) => placement.read.length < factor)) return
+    model.redundancyRestored()
+    this.#leastQuorum = Infinity
+  }
+
+  #countLoss(hostId: string, tolerated: number): void {
+    const { fleet: { snapshot }, model } = this.#world
+    const member = [...snapshot.nodes.values()].find((node) => node.hostId === hostId)
+    if (member === undefined || this.#lostHosts.has(hostId)) return
+    this.#lostHosts.add(hostId)
+    model.loseDisk(({ k }) => placementOf(snapshot, k).write.includes(member.node), tolerated)
+  }
+
+  #noteQuorum(): void {
+    const replication = this.#world.fleet.snapshot.replication("ks")
+    const factors = [replication.factor, replication.readers?.factor ?? 0].filter((factor) => factor > 0)
+    this.#leastQuorum = Math.min(this.#leastQuorum, ...factors.map(quorum))
+  }
+
+  #isDue(what: string): boolean {
+    const { nowMs } = this.#world
+    if (nowMs < (this.#notBeforeMs.get(what) ?? 0)) return false
+    this.#notBeforeMs.set(what, nowMs + RETRY_MS)
+    return true
+  }
+
+  #orphans(): NodeDescriptor[] {
+    const { machines, snapshot } = this.#world.fleet
+    return [...snapshot.nodes.values()].filter(({ hostId, listenAddress }) =>
+      !machines.some(({ address, options }) => address === listenAddress || options.replace === hostId))
+  }
+
+  #keepRunning(machine: Machine): void {
+    const { fleet } = this.#world
+    const error = machine.startError
+    machine.startError = null
+    // The node's own decision excuses no loss: it must give its data up only when the others have it.
+    if (error instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
+    if (error instanceof JoinRefusedError || fleet.isRefused(machine)) this.#answerRefusal(machine)
+    if (machine.isOn && machine.clock === null && this.#isDue(machine.name)) fleet.start(machine)
+  }
+
+  #answerRefusal(machine: Machine): void {
+    const world = this.#world
+    const { fleet } = world
+    const members = [...fleet.snapshot.nodes.values()]
+    fleet.kill(machine)
+    if (members.some(({ hostId, lost }) => hostId === machine.hostId && lost === undefined)) {
+      const onStaleData = this.restored.delete(machine.hostId) ? "keep" : "replace"
+      if (machine.options.onStaleData !== onStaleData) world.note(`  ${machine.name} is refused: start it with on_stale_data ${onStaleData}`)
+      if (onStaleData === "replace") this.loseData(machine)
+      machine.options = { ...machine.options, onStaleData }
+      return
+    }
+    const predecessor = members.find(({ listenAddress }) => listenAddress === machine.address)
+    if (predecessor === undefined || predecessor.lost === "remove") {
+      world.note(`  ${machine.name} is refused and is not a member: retire it`)
+      return fleet.retire(machine)
+    }
+    world.note(`  ${machine.name} is refused: empty its disk and start it with --replace`)
+    this.#countLoss(predecessor.hostId, this.#leastQuorum)
+    fleet.wipe(machine)
+    machine.options = { replace: predecessor.hostId }
+  }
+
+  #decommission(machine: Machine, parameters: Record<string, string> | null): void {
+    const { fleet } = this.#world
+    const { nodes, move } = fleet.snapshot
+    const isMember = [...nodes.values()].some(({ listenAddress }) => listenAddress === machine.address)
+    if (!fleet.machines.includes(machine) || (!isMember && move === null)) {
+      this.leaving.delete(machine)
+      fleet.retire(machine)
+    } else if (parameters === null) {
+      if (move === null && this.#isDue(`leave ${machine.name}`)) this.leaving.delete(machine)
+    } else if (isMember && fleet.serving.includes(machine) && this.#isDue(`leave ${machine.name}`)) {
+      void fleet.operate(machine, "decommission", parameters).then((refusal) => {
+        if (refusal === null || !/Not enough live nodes|pointless/.test(refusal)) return
+        this.#world.note(`  refused: ${refusal}`)
+        this.leaving.delete(machine)
+      })
+    }
+  }
+
+  async #alter(machine: Machine, factors: Factors): Promise<void> {
+    const { outcome, error } = await this.#world.ask(machine, `ALTER KEYSPACE ks WITH replication = ${replicationText(factors)}`)
+    const isRejected = error.startsWith("ConfigurationError") && !/moving|try again|yet to be/i.test(error)
+    if (isRejected) this.#world.note(`  refused: ${error}`)
+    if ((outcome === "done" || isRejected) && this.wantedFactors === factors) this.wantedFactors = null
+    this.#altering = null
+  }
+}
+
+export function replicationText(factors: Factors): string {
+  const strategy = "replication_factor" in factors ? "SimpleStrategy" : "NetworkTopologyStrategy"
+  return `{'class': '${strategy}', ${Object.entries(factors).map(([name, count]) => `'${name}': ${count}`).join(", ")}}`
+}

@@ -1,0 +1,205 @@
+// The clients of the operator workload. Statements go to any serving node at QUORUM, and each answer is checked against
+// the model. Most go to recent rows, so that old rows stay untouched for weeks, as their tombstones and Paxos state age.
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import type { Random } from "../../runtime/random.ts"
+import { oneIn, pick } from "./draws.ts"
+import { type Machine, SEGMENT_BYTES } from "./fleet.ts"
+import type { RowModel, Write } from "./model.ts"
+import { type Answer, DAY_MS, HOUR_MS, type World } from "./world.ts"
+
+export const COLUMNS = "(k int, c int, v int, PRIMARY KEY (k, c))"
+export const SCHEMA: readonly string[] = [
+  `CREATE TABLE ks.registers ${COLUMNS}`,
+  `CREATE TABLE ks.locks ${COLUMNS}`,
+  `CREATE TABLE ks.batches ${COLUMNS} WITH compaction = {'class': 'LeveledCompactionStrategy'}`,
+  `CREATE TABLE ks.series ${COLUMNS} WITH compaction = {'class': 'TimeWindowCompactionStrategy'}`,
+  "CREATE TABLE ks.counters (k int, c int, v counter, PRIMARY KEY (k, c))",
+  "CREATE TABLE ks.bulk (k int, c text, PRIMARY KEY (k, c)) WITH gc_grace_seconds = 0",
+  "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.registers "
+    + "WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
+]
+/** A batch writes the partitions k and k + BATCH_OFFSET. */
+export const BATCH_OFFSET = 100_000
+
+const COUNTERS = 12
+const RECENT_ROWS = 3
+const LEAST_PAUSE_MS = 10
+/** Between two statements on one row, so that their timestamps are in order. */
+const ROW_PAUSE_MS = 1
+
+export class Traffic {
+  /** Half of the statements go to this machine, and there are more of them: its link to other nodes is slow. */
+  favorite: Machine | null = null
+  readonly #world: World
+  readonly #random: Random
+  readonly #running = new Set<Promise<void>>()
+  #loop: object | null = null
+
+  constructor(world: World, random: Random) {
+    this.#world = world
+    this.#random = random
+  }
+
+  /** Starts the clients, or brings them back to full speed: they slow down, so that a long wait stays cheap. */
+  start(): void {
+    const loop = {}
+    const begunMs = this.#world.nowMs
+    this.#loop = loop
+    const next = (): void => {
+      if (this.#loop !== loop) return
+      this.#launch((machine) => this.#step(machine))
+      const pauseMs = LEAST_PAUSE_MS + (this.#world.nowMs - begunMs) / (this.favorite === null ? 8 : 60)
+      this.#world.fleet.cluster.simulation.clock.after(2 * pauseMs * this.#random.float(), next)
+    }
+    next()
+  }
+
+  /** Resolves when every statement has been answered. */
+  async stop(): Promise<void> {
+    this.#loop = null
+    await Promise.all(this.#running)
+  }
+
+  /** Runs the clients at full speed for so long. They go on afterwards. */
+  async burst(ms = 300): Promise<void> {
+    this.start()
+    await this.#world.sleep(ms)
+  }
+
+  /** Uses up the commit-log space that nodes have allocated in advance, so that a full disk refuses writes. */
+  async writeBulk(): Promise<void> {
+    for (let bytes = SEGMENT_BYTES / 4; bytes >= 16; bytes /= 4) {
+      // A deletion of a long key that no client reads or writes.
+      const text = (k: number): string => `DELETE FROM ks.bulk WHERE k = ${k} AND c = '${"x".repeat(bytes)}'`
+      for (let k = 0; k < (bytes > 1024 ? 24 : 8); k++) this.#launch((machine) => this.#world.ask(machine, text(k)))
+      await this.#world.sleep(20)
+    }
+  }
+
+  /** Writes a new value to the row, through any node. */
+  async write(row: RowModel): Promise<void> {
+    await this.#launch((machine) => this.#on(machine, [row], () => this.#insert(machine, row)))
+  }
+
+  /** Reads the row through the machine and checks the answer. Resolves with whether there was one. */
+  async read(machine: Machine, row: RowModel, consistency: Consistency): Promise<boolean> {
+    const { outcome, rows } = await this.#world.ask(machine, `SELECT v FROM ks.${row.table} ${where(row)}`, consistency)
+    const reader = `a ${consistency === CONSISTENCY.serial ? "serial" : "quorum"} read through ${machine.name}`
+    if (outcome === "done") this.#world.expectValue(row, rows[0]?.[0] ?? null, reader)
+    return outcome === "done"
+  }
+
+  #launch(work: (machine: Machine) => Promise<unknown>): Promise<void> {
+    const { serving } = this.#world.fleet
+    if (serving.length === 0) return Promise.resolve()
+    const isFavored = this.favorite !== null && serving.includes(this.favorite) && oneIn(this.#random, 2)
+    const machine = isFavored ? (this.favorite as Machine) : pick(this.#random, serving)
+    const running: Promise<void> = work(machine).then(() => void this.#running.delete(running))
+    this.#running.add(running)
+    return running
+  }
+
+  #step(machine: Machine): Promise<void> {
+    const { model } = this.#world
+    const random = this.#random
+    const table = pick(random, ["registers", "registers", "locks", "locks", "locks", "counters", "counters", "batches", "series"])
+    if (table === "counters") return this.#increment(machine, model.row(table, random.below(COUNTERS)))
+    if (table === "series") {
+      const point = model.row(table, random.below(4), model.nextValue())
+      return this.#on(machine, [point], () => this.#insert(machine, point, pick(random, [HOUR_MS, 3 * DAY_MS, 20 * DAY_MS])))
+    }
+    const row = this.#chooseRow(table)
+    if (table === "batches") {
+      const pair = [row, model.row(table, row.k + BATCH_OFFSET)]
+      return this.#on(machine, pair, () => this.#batch(machine, pair))
+    }
+    return this.#on(machine, [row], () => (table === "locks" ? this.#lock(machine, row) : this.#register(machine, row)))
+  }
+
+  #chooseRow(table: string): RowModel {
+    const rows = this.#world.model.rowsOf(table).filter(({ k }) => k < BATCH_OFFSET)
+    if (rows.length === 0 || oneIn(this.#random, 4)) return this.#world.model.row(table, rows.length)
+    return pick(this.#random, oneIn(this.#random, 3) ? rows : rows.slice(-RECENT_ROWS))
+  }
+
+  /** Does nothing if another statement runs on one of the rows. */
+  async #on(machine: Machine, rows: readonly RowModel[], work: () => Promise<unknown>): Promise<void> {
+    if (rows.some(({ isBusy }) => isBusy)) return
+    for (const row of rows) {
+      row.isBusy = true
+      if (machine.clockErrorMs !== 0) row.exemption ??= "a wrong clock touched it"
+    }
+    await work()
+    await this.#world.sleep(ROW_PAUSE_MS)
+    for (const row of rows) row.isBusy = false
+  }
+
+  #register(machine: Machine, row: RowModel): Promise<unknown> {
+    if (row.acknowledged === null || oneIn(this.#random, 3)) return this.#insert(machine, row)
+    if (oneIn(this.#random, 4)) return this.read(machine, row, CONSISTENCY.quorum)
+    return this.#write(machine, [row], { value: null }, this.#deletion(row))
+  }
+
+  #insert(machine: Machine, row: RowModel, ttlMs?: number): Promise<Answer> {
+    const value = this.#world.model.nextValue()
+    if (ttlMs === undefined) return this.#write(machine, [row], { value }, insertion(row, value))
+    return this.#write(machine, [row], { value, ttlMs }, `${insertion(row, value)} USING TTL ${ttlMs / 1000}`)
+  }
+
+  /** Of the row, of a range, or of the partition. */
+  #deletion({ table, k }: RowModel): string {
+    return `DELETE FROM ks.${table} WHERE k = ${k}${pick(this.#random, ["", " AND c = 0", " AND c >= 0"])}`
+  }
+
+  #batch(machine: Machine, rows: readonly RowModel[]): Promise<Answer> {
+    const value = oneIn(this.#random, 3) ? null : this.#world.model.nextValue()
+    const texts = rows.map((row) => (value === null ? this.#deletion(row) : insertion(row, value)))
+    return this.#write(machine, rows, { value }, `BEGIN BATCH ${texts.join("; ")}; APPLY BATCH`)
+  }
+
+  async #increment(machine: Machine, row: RowModel): Promise<void> {
+    const value = 1 + this.#random.below(9)
+    await this.#write(machine, [row], { value }, `UPDATE ks.counters SET v = v + ${value} ${where(row)}`)
+  }
+
+  /** Conditional updates, mixed with plain deletions and serial reads. */
+  async #lock(machine: Machine, row: RowModel): Promise<void> {
+    const world = this.#world
+    const held = row.acknowledged
+    const kind = pick(this.#random, held === null ? ["take", "take", "take", "read"] : ["take", "swap", "free", "delete", "delete", "read"])
+    if (kind === "read") return void (await this.read(machine, row, CONSISTENCY.serial))
+    if (kind === "delete") return void (await this.#write(machine, [row], { value: null }, this.#deletion(row)))
+    const value = kind === "free" ? null : world.model.nextValue()
+    const text = value === null ? `DELETE FROM ks.locks ${where(row)} IF v = ${held}`
+      : kind === "swap" ? `UPDATE ks.locks SET v = ${value} ${where(row)} IF v = ${held}` : `${insertion(row, value)} IF NOT EXISTS`
+    const ended = row.begin({ value, isConditional: true }, world.nowMs)
+    const { outcome, rows: [answer = []], error } = await world.ask(machine, text)
+    if (outcome === "invalid") return world.fail(`${error} for ${text}`)
+    if (outcome !== "done") return ended(outcome, world.nowMs)
+    // The answer tells the value before: the one in the condition if it was applied, else the last column.
+    const isApplied = answer[0] === 1
+    ended("refused", world.nowMs)
+    const before = isApplied ? (kind === "take" ? null : held) : answer.length > 1 ? (answer.at(-1) ?? null) : null
+    world.expectValue(row, before, `${text} through ${machine.name}`)
+    if (isApplied) ended("done", world.nowMs)
+  }
+
+  async #write(machine: Machine, rows: readonly RowModel[], write: Write, text: string): Promise<Answer> {
+    const world = this.#world
+    const ends = rows.map((row) => row.begin(write, world.nowMs))
+    const answer = await world.ask(machine, text)
+    const { outcome, error } = answer
+    // A node that is behind may not know a new table yet.
+    if (outcome === "invalid" && !world.model.extraTables.has(rows[0]?.table ?? "")) world.fail(`${error} for ${text}`)
+    for (const ended of ends) ended(outcome === "invalid" ? "refused" : outcome, world.nowMs)
+    return answer
+  }
+}
+
+function where({ k, c }: RowModel): string {
+  return `WHERE k = ${k} AND c = ${c}`
+}
+
+function insertion({ table, k, c }: RowModel, value: number): string {
+  return `INSERT INTO ks.${table} (k, c, v) VALUES (${k}, ${c}, ${value})`
+}

@@ -1,0 +1,111 @@
+// What all parts of one run share: the machines, the model, the clock, and the record of what happened.
+import { CONSISTENCY, type Consistency, InvalidRequestError, OverloadedError, RequestError, SyntaxError, UnavailableError } from "../../cql/errors.ts"
+import { consistencyName } from "../../cql/errors.ts"
+import { tokenOf } from "../../data/token.ts"
+import type { Placement } from "../../data/topology.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { History } from "../scenario/history.ts"
+import { Fleet, type Machine } from "./fleet.ts"
+import { Model, type Outcome, type RowModel, type Value } from "./model.ts"
+import type { Plan } from "./plan.ts"
+
+export const HOUR_MS = 3_600_000
+export const DAY_MS = 24 * HOUR_MS
+/** Far above every timeout of a node. */
+const ANSWER_TIMEOUT_MS = 120_000
+
+export interface Answer {
+  readonly outcome: Outcome | "invalid"
+  /** All columns are numbers; true is 1. */
+  readonly rows: readonly (readonly Value[])[]
+  /** Empty if it succeeded. */
+  readonly error: string
+}
+
+export class World {
+  readonly plan: Plan
+  readonly fleet: Fleet
+  readonly model = new Model()
+  readonly history: History
+  /** What the operator did, one line each. */
+  readonly operations: string[] = []
+  /** The first one counts, and ends the run. */
+  failure: string | null = null
+
+  constructor(plan: Plan) {
+    this.plan = plan
+    this.fleet = new Fleet(plan, {
+      logged: (actor, line) => this.history.note(actor, line),
+      failed: (error) => this.fail(error instanceof Error ? String(error.stack) : String(error)),
+    })
+    this.history = new History(() => this.nowMs)
+  }
+
+  get nowMs(): number {
+    return this.fleet.cluster.simulation.clock.monotonicMs()
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.fleet.cluster.simulation.clock.sleep(ms)
+  }
+
+  fail(message: string): void {
+    this.failure ??= message
+  }
+
+  note(text: string): void {
+    this.operations.push(`${timeText(this.nowMs)}  ${text}`)
+    this.history.note("scenario", text)
+  }
+
+  /** Fails the run unless the model allows the value. `reader` says who read it. */
+  expectValue(row: RowModel, value: Value, reader: string): void {
+    if (row.allows(value, this.nowMs, this.model.clockErrorMs)) return
+    const symptom = value !== null && row.acknowledged === null ? "a deleted row is back" : "an acknowledged write is lost"
+    const place = `ks.${row.table} k=${row.k} c=${row.c}`
+    this.fail(`${symptom}: ${reader} finds ${value ?? "nothing"} in ${place}; ${row.describe(timeText)}`)
+  }
+
+  /** One statement through the machine's node. REQUIRES: it is serving, and time does not jump before the answer. */
+  async ask(machine: Machine, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<Answer> {
+    const { clock } = this.fleet.cluster.simulation
+    const ended = this.history.begin("client", `${machine.name} ${consistencyName(consistency)} ${text.slice(0, 200)}`)
+    const timer = clock.after(ANSWER_TIMEOUT_MS, () => this.fail(`${machine.name} does not answer ${text}`))
+    const answer = await this.#query(machine, text, consistency)
+    clock.cancel(timer)
+    ended(answer.outcome, answer.error || answer.rows.map((row) => row.map(String).join(" | ")).join("; ") || "ok")
+    return answer
+  }
+
+  async #query(machine: Machine, text: string, consistency: Consistency): Promise<Answer> {
+    const { fleet } = this
+    try {
+      const result = await fleet.whileRunning(machine, fleet.cluster.client(machine.id).query(text, { consistency }))
+      if (result === null) return { outcome: "unknown", rows: [], error: "the connection was lost" }
+      return { outcome: "done", rows: result.rows.map((row) => row.map(numberOf)), error: "" }
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error
+      const isRefused = error instanceof UnavailableError || error instanceof OverloadedError
+      const isInvalid = error instanceof InvalidRequestError || error instanceof SyntaxError
+      return { outcome: isRefused ? "refused" : isInvalid ? "invalid" : "unknown", rows: [], error: String(error) }
+    }
+  }
+}
+
+/** Of a boolean, an int or a counter. */
+export function numberOf(bytes: Uint8Array | null): Value {
+  return bytes === null ? null : bytes.reduce((sum, byte) => sum * 256 + byte, 0)
+}
+
+/** The replicas of the partition with this int as its key. */
+export function placementOf(snapshot: Snapshot, key: number): Placement {
+  const bytes = Buffer.alloc(4)
+  bytes.writeInt32BE(key)
+  const { high, low } = tokenOf(bytes)
+  return snapshot.placement("ks", high, low)
+}
+
+export function timeText(ms: number): string {
+  return `day ${String(Math.floor(ms / DAY_MS)).padStart(2)} ${new Date(ms % DAY_MS).toISOString().slice(11, 23)}`
+}
