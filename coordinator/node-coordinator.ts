@@ -215,7 +215,7 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /** Hints.start. */
-  readonly deliverHint: DeliverHint = (keyspace, mutation, madeAt, to, completion) => {
+  readonly deliverHint: DeliverHint = (keyspace, mutation, madeAt, to, completion, writtenAtSeconds) => {
     const told: Completion = {
       done: (error) => {
         reportUnexpected(error, this.#reportBug, `a hint for node ${to}`)
@@ -225,7 +225,7 @@ export class NodeCoordinator implements Coordinator {
     const { write } = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     // A hint belongs to its range: whoever has lost that must not get it back.
     if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, madeAt, to, told)
-    else this.#writes.write(keyspace, mutation, 1, CONSISTENCY.quorum, "SIMPLE", told, madeAt)
+    else this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", told, madeAt, writtenAtSeconds)
   }
 
   /** Why not every range of the keyspace has a quorum of replicas that are up; null: it has. */
