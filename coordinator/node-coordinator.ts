@@ -145,7 +145,7 @@ export class NodeCoordinator implements Coordinator {
 
   /**
    * Reads from all of these replicas, and gives each what it lacks, before this resolves: with the number of mutations that took. Rejects with a RequestError.
-   * REQUIRES: they own the range of the command.
+   * It reads one page, and tells the sink's `cut` if that ends early. REQUIRES: they own the range of the command.
    */
   async reconcile(command: ReadCommand, replicas: readonly NodeId[], sink: RowSink): Promise<number> {
     let mutations = 0

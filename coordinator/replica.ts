@@ -6,6 +6,7 @@
 //   a read or write sent before the range had its owners of now    refused: staleEpoch
 //   a read sent before the table was truncated                     refused: staleEpoch
 //   a read for Paxos that has met a TRUNCATE here                  refused: voided
+//   a read whose answer is larger than a message may be            refused: READ_SIZE
 //   a mutation made before the table was truncated or dropped      refused: voided; what it says of other tables is applied
 //
 // The sender catches up and knows what to do then (writes/write-path.ts).
@@ -16,13 +17,14 @@ import type { ApplySource, LocalStore } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../data/mutation.ts"
 import { firstTable } from "../data/mutation-updates.ts"
-import { LANE, type NodeId } from "../runtime/network.ts"
+import { LANE, MAX_MESSAGE_SIZE, type NodeId } from "../runtime/network.ts"
 import { type Buffer, type Maybe, isPromise } from "../runtime/pure.ts"
 import type { Snapshot } from "./cluster/cluster-metadata.ts"
 import { afterCatchUp, epochNeeded } from "./requests/catch-up.ts"
 import type { CoordinatorDeps } from "./requests/coordinator-deps.ts"
 import { FAILURE, Refusal, failureCodeOf } from "./requests/failure.ts"
-import { type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
+import { ENVELOPE_SIZE, type Message, type MessageHandler, type MessageRouter, VERB } from "./requests/messages.ts"
+import { READ_SIZE, pageBytesOfFlags } from "./reads/answer-size.ts"
 import { BulkTurns } from "./reads/bulk-turns.ts"
 import { writeNearest } from "./reads/nearest-response.ts"
 import { READ_FLAG, decodeReadCommand, decodeReadHead } from "./reads/read-command-codec.ts"
@@ -43,6 +45,8 @@ interface Asker {
 }
 
 const VOIDED = new Refusal(FAILURE.voided)
+const TOO_LARGE = new Refusal(READ_SIZE)
+const OVERLOADED = new Refusal(FAILURE.overloaded)
 const TOO_LATE = "Nobody waits for the answer any more"
 
 /** One message to each node, with all of its requests: a message costs as much as the rest of what acknowledging takes. */
@@ -174,6 +178,7 @@ export class Replica {
     const asker = askerOf(message)
     const { flags } = message
     const writer = this.#writers.pop() ?? new ResponseWriter()
+    writer.maxBytes = pageBytesOfFlags(flags)
     const failed = (error: unknown): void => {
       this.#giveBack(writer)
       this.#refuse(asker, VERB.readFailed, error)
@@ -240,16 +245,17 @@ export class Replica {
     // Only now: the rows may have gone while the read waited for the disk.
     if ((flags & READ_FLAG.serial) !== 0 && (voided.isEmptied(id) || isVoid(id, asker.epoch, metadata.current()))) throw VOIDED
     const isDigest = (flags & READ_FLAG.digest) !== 0
+    if (!isDigest && ENVELOPE_SIZE + writer.out.length > MAX_MESSAGE_SIZE) throw TOO_LARGE
     endTrace(asker, "Enqueuing response")
     const out = router.begin(isDigest ? VERB.readDigest : VERB.readData, 0, asker.requestId, asker.patienceMs)
     const response = writer.out.view()
     if (isDigest) out.bytes(digestResponse(response, command.table))
     else out.copy(response, 0, response.length)
-    if ((flags & READ_FLAG.bulk) === 0) router.send(asker.from)
-    else {
-      router.send(asker.from, LANE.bulk)
-      this.#bulk.sent(out.length)
-    }
+    const isBulk = (flags & READ_FLAG.bulk) !== 0
+    const isSent = router.send(asker.from, isBulk ? LANE.bulk : LANE.data)
+    if (isSent && isBulk) this.#bulk.sent(out.length)
+    // The link's queue may have room for the refusal, which lets the coordinator ask another replica at once.
+    if (!isSent) this.#refuse({ ...asker, trace: null }, VERB.readFailed, OVERLOADED)
     // Last: when something above throws, whoever refuses the read gives it back.
     this.#giveBack(writer)
   }

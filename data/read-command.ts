@@ -51,6 +51,11 @@ export interface ReadCommand {
   readonly namesOf?: Nearest | undefined
   /** Not the rows of the one slice are wanted but their figures, in spans of this level (coordinator/groups/figure-messages.ts). */
   readonly figures?: number | undefined
+  /**
+   * Read one page only: each replica stops after examining about this many bytes, and the sink's `cut` is told where.
+   * Unset: the coordinator reads page after page and joins them.
+   */
+  readonly pageBytes?: number
   /** For another node's copy: clients' requests go first. */
   readonly isBulk?: true
   /** For a round of Paxos: a replica that is emptying the table refuses it. */

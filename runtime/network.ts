@@ -5,6 +5,9 @@ export type NodeId = number
 export const LANE = { control: 0, data: 1, bulk: 2 } as const
 export type Lane = (typeof LANE)[keyof typeof LANE]
 
+/** Twice the largest mutation and what belongs to it: the commit of a conditional update carries the update twice. */
+export const MAX_MESSAGE_SIZE = 33 * 1024 * 1024
+
 export interface NetworkHandlers {
   /** One message, as given to `send`. `bytes` is valid during the call only. */
   message(from: NodeId, lane: Lane, bytes: Buffer): void

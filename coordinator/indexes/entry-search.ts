@@ -126,7 +126,9 @@ function withoutDead(partition: ResponsePartition): ResponsePartition {
 function roundOf({ partitions, isCut, cutAt }: MergedAnswer): Round {
   const positions = partitions.flatMap(({ rows }) => rows.filter(({ live }) => live).map(({ row }) => decodeEntry(row.clustering)))
   const last = partitions.at(-1)
-  return { positions, after: isCut && last !== undefined ? { token: last.token, key: last.key, clustering: cutAt } : null }
+  // An index has no range tombstones, so every cut follows an entry.
+  const clustering = cutAt?.prefix ?? null
+  return { positions, after: isCut && last !== undefined ? { token: last.token, key: last.key, clustering } : null }
 }
 
 /** Collects the live entries of one read. */

@@ -1,7 +1,6 @@
 // What one read of a copy has found, as mutations that say it again, one behind the other.
 import type { RowSink } from "../../data/local-store.ts"
-import type { ReadCommand } from "../../data/read-command.ts"
-import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
+import { FLAG, itemFlags } from "../../data/row-format.ts"
 import { RowMutations } from "../../data/row-parts.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -10,32 +9,17 @@ import { ByteWriter } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
 export class CopiedPage implements RowSink {
+  /** Live or not, without static rows. */
   rows = 0
-  /** Nothing has come that was not there before. */
-  isEmpty = true
-  readonly #after: ReadCommand["after"]
+  rowBytes = 0
   readonly #out: ByteWriter
   readonly #rows: RowMutations
-  readonly #hasClustering: boolean
-  #token: Token = { high: 0, low: 0 }
-  #key: Buffer = Buffer.alloc(0)
-  /** Of the last row, if the partition may have more. */
-  readonly #clustering = new ByteWriter(64)
-  #mayGoOn = false
 
   /** `out` is emptied, and the page is valid until it is used again. */
-  constructor(table: TableSchema, maxMutationBytes: number, after: ReadCommand["after"], out = new ByteWriter(1024)) {
+  constructor(table: TableSchema, maxMutationBytes: number, out = new ByteWriter(1024)) {
     out.reset()
     this.#out = out
-    this.#hasClustering = table.clustering.length > 0
     this.#rows = new RowMutations(table.id, maxMutationBytes)
-    this.#after = after
-  }
-
-  /** Where the next read begins. */
-  get last(): ReadCommand["after"] {
-    if (this.isEmpty) return this.#after
-    return { token: this.#token, key: this.#key, clustering: this.#mayGoOn ? this.#clustering.take() : null }
   }
 
   get bytes(): number {
@@ -53,27 +37,18 @@ export class CopiedPage implements RowSink {
   }
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
-    this.#token = { high: token.high, low: token.low }
-    this.#key = Buffer.from(key)
-    this.#rows.partition(this.#key, this.#token)
-    this.#mayGoOn = false
-    // The one at which the last read stopped may have no more.
-    if (this.#after === null || !this.#key.equals(this.#after.key)) this.isEmpty = false
+    this.#rows.partition(Buffer.from(key), token)
     if (deletion !== null) this.#take(this.#rows.partitionDeletion(deletion))
   }
   rangeTombstone(tombstone: RangeTombstone): void {
     this.#take(this.#rows.rangeTombstone(tombstone))
   }
-  row(bytes: Uint8Array, from: number): boolean {
+  row(bytes: Uint8Array, from: number, to: number): boolean {
     const source = bytes as Buffer
     this.#take(this.#rows.item(source, from))
     if ((itemFlags(source, from) & FLAG.static) !== 0) return true
-    this.isEmpty = false
     this.rows++
-    if (!this.#hasClustering) return true
-    this.#mayGoOn = true
-    this.#clustering.reset()
-    this.#clustering.bytes(source.subarray(clusteringStart(from), clusteringEnd(source, from)))
+    this.rowBytes += to - from
     return true
   }
   partitionEnd(): void {

@@ -5,23 +5,32 @@
 //      (entries of views and indexes) go through the log instead, one by one: slower, and told to the views like every write.
 //   3. Once a chunk is durable, so is how far it reaches (checkpoint.ts): whoever is interrupted goes on from there.
 //
+// A page is bounded by the bytes that its sources examine (reads/scan-page.ts). One that keeps failing although its
+// sources are up fails the copy (page-retries.ts).
+//
 // Sources (copy-sources.ts) that differ are repaired first, so that some replica has told its views of whatever is copied.
 import { ByteWriter } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { CopyTime } from "../node-coordinator.ts"
+import type { ReadPosition } from "../reads/read-position.ts"
+import { ScanPage } from "../reads/scan-page.ts"
 import { CopiedPage, mutationsIn } from "./copied-page.ts"
+import { PageRetries, StreamStalledError } from "./page-retries.ts"
 import { PageSize } from "./page-size.ts"
 
 export const RANGES_AT_ONCE = 8
 const CHUNK_BYTES = 32 << 20
 const RETRY_MS = 1000
+/** Choosing the sources takes this long only if one of them was down. */
+const SOURCE_WAIT_MS = 100
 
 /** A store that takes rows as files. */
 export interface RowFiles {
@@ -32,6 +41,7 @@ export interface RowFiles {
 
 export interface CopierDeps {
   readonly clock: Clock
+  readonly metadata: ClusterMetadata
   readonly maxMutationBytes: number
   /** See NodeCoordinator.readFrom. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
@@ -73,6 +83,13 @@ export interface CopyFigures {
   rangesDone: number
 }
 
+interface ReadPage {
+  readonly page: CopiedPage
+  readonly time: CopyTime
+  /** Null: it is the last page of its range. */
+  readonly end: ReadPosition | null
+}
+
 interface ChunkPage {
   readonly memory: Uint8Array<SharedArrayBuffer>
   readonly time: CopyTime
@@ -94,6 +111,7 @@ export class TableCopy {
   readonly #spare: SharedArrayBuffer[] = []
   readonly #pageSize = new PageSize()
   #failure: unknown = null
+  #stall: StreamStalledError | null = null
 
   constructor(deps: CopierDeps, plan: CopyPlan) {
     const { table, ranges } = plan
@@ -103,15 +121,17 @@ export class TableCopy {
     this.figures = { keyspace: table.keyspace, table: table.name, rows: 0, bytes: 0, ranges: ranges.length, rangesDone: ranges.length - this.#left.length }
   }
 
-  /** Resolves when all is durable, or nobody needs it any more. Rejects when the disk refuses. */
+  /** Resolves when all is durable, or nobody needs it any more. Rejects when the disk refuses or a page stalls. */
   async run(): Promise<void> {
     const end = this.#deps.files?.beginCopy(this.#plan.table.id)
     try {
       // All have ended before the first failure counts: whoever tries again must be alone.
       await Promise.all(Array.from({ length: RANGES_AT_ONCE }, () => this.#work()))
       await this.#saving
+      // After a stall the other ranges keep their progress. After a disk failure an earlier chunk may be missing.
       if (this.#failure !== null) throw this.#failure
       await this.#save()
+      if (this.#stall !== null) throw this.#stall
     } finally {
       end?.()
     }
@@ -124,7 +144,7 @@ export class TableCopy {
   }
 
   get #goesOn(): boolean {
-    return this.#failure === null && this.#plan.goesOn()
+    return this.#failure === null && this.#stall === null && this.#plan.goesOn()
   }
 
   async #work(): Promise<void> {
@@ -132,24 +152,23 @@ export class TableCopy {
     try {
       for (let next = this.#left.shift(); next !== undefined && this.#goesOn; next = this.#left.shift()) await this.#copy(next, out)
     } catch (error) {
-      this.#failure ??= error
+      if (error instanceof StreamStalledError) this.#stall ??= error
+      else this.#failure ??= error
     }
   }
 
   async #copy(part: CopiedRange, out: ByteWriter): Promise<void> {
     const range = { start: part.upTo, end: part.range.end }
-    let after: ReadCommand["after"] = null
+    let from: ReadPosition | null = null
     while (this.#goesOn) {
-      const found = await this.#read(range, after, out)
+      const found = await this.#read(range, from, out)
       if (found === null) return
-      const { page, time } = found
-      await this.#take(page, time)
-      after = page.last
+      await this.#take(found.page, found.time)
+      from = found.end
       // The partition at hand may go on.
-      const reached = page.isEmpty ? range.end : before((after as NonNullable<typeof after>).token, range.start)
-      this.#reached.set(part, reached)
+      this.#reached.set(part, from === null ? range.end : before(from.token, range.start))
       while (this.#chunkBytes >= CHUNK_BYTES && this.#failure === null) await (this.#saving ?? this.#saveMeanwhile())
-      if (!page.isEmpty) continue
+      if (from !== null) continue
       this.figures.rangesDone++
       return
     }
@@ -185,27 +204,31 @@ export class TableCopy {
     await this.#plan.reached()
   }
 
-  /** Waits for owners that are down or slow. Null: nobody needs it any more. */
-  async #read(range: TokenRange, after: ReadCommand["after"], out: ByteWriter): Promise<{ page: CopiedPage; time: CopyTime } | null> {
+  /** Waits for sources that are down. Null: the copy is no longer needed. Rejects with StreamStalledError. */
+  async #read(range: TokenRange, from: ReadPosition | null, out: ByteWriter): Promise<ReadPage | null> {
     const { clock, log, maxMutationBytes } = this.#deps
     const { table } = this.#plan
+    const retries = new PageRetries(table, range)
     while (this.#goesOn) {
-      const page = new CopiedPage(table, maxMutationBytes, after, out)
+      const page = new CopiedPage(table, maxMutationBytes, out)
+      const waitedSinceMs = clock.monotonicMs()
       const sources = await this.#plan.sources(range)
       if (sources === null) return null
+      const askedMs = clock.monotonicMs()
+      if (askedMs - waitedSinceMs >= SOURCE_WAIT_MS) retries.reset()
       // Before it is read: what is truncated from now on does not come back.
       const time = this.#deps.beginCopy()
       if (sources.length === 0) {
         log(`No replica is left to copy a range of ${table.keyspace}.${table.name} from`)
-        return { page, time }
+        return { page, time, end: null }
       }
       try {
-        const askedMs = clock.monotonicMs()
-        await this.#readOnce({ range, after }, sources, page)
-        this.#pageSize.came(page.rows, page.bytes, clock.monotonicMs() - askedMs)
-        return { page, time }
+        const end = await this.#readOnce(range, from, sources, page)
+        this.#pageSize.came(page.rows, page.rowBytes, clock.monotonicMs() - askedMs)
+        return { page, time, end }
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
+        retries.failed(error, sources.map((node) => this.#addressOf(node)))
         this.#pageSize.failed()
         await clock.sleep(RETRY_MS)
       }
@@ -213,12 +236,20 @@ export class TableCopy {
     return null
   }
 
-  #readOnce({ range, after }: Pick<ReadCommand, "after"> & { readonly range: TokenRange }, sources: readonly NodeId[], sink: RowSink): Promise<void> {
-    const command: ReadCommand = {
-      table: this.#plan.now() ?? this.#plan.table, nowSeconds: Math.floor(this.#deps.clock.nowMicros() / 1e6), target: { kind: "range", range }, slices: null, reversed: false,
-      limit: this.#pageSize.rows, perPartitionLimit: NO_LIMIT, after, isBulk: true,
-    }
-    return this.#deps.readFrom(command, sources, sink)
+  /** Resolves with the position of the next page, or null at the end of the range. */
+  async #readOnce(
+    range: TokenRange, from: ReadPosition | null, sources: readonly NodeId[], sink: RowSink,
+  ): Promise<ReadPosition | null> {
+    const table = this.#plan.now() ?? this.#plan.table
+    const nowSeconds = Math.floor(this.#deps.clock.nowMicros() / 1e6)
+    const { rows: limit, maxBytes: pageBytes } = this.#pageSize
+    const page = new ScanPage({ table, nowSeconds, range, limit, pageBytes, isBulk: true }, from, sink)
+    await this.#deps.readFrom(page.command, sources, page)
+    return page.end
+  }
+
+  #addressOf(node: NodeId): string {
+    return this.#deps.metadata.current().nodes.get(node)?.listenAddress ?? `node ${node}`
   }
 }
 

@@ -1,4 +1,5 @@
 import type { RowSink } from "../../data/local-store.ts"
+import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { Token } from "../../data/topology.ts"
 
@@ -36,5 +37,9 @@ export class CountingSink implements RowSink {
   partitionEnd(): void {
     this.live += this.#rows === 0 && this.#staticLive ? 1 : this.#rows
     this.#sink.partitionEnd()
+  }
+  cut(bound: Bound | null): void {
+    this.isStopped = true
+    this.#sink.cut?.(bound)
   }
 }

@@ -6,11 +6,13 @@ import type { ReadCommand } from "../../data/read-command.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, clientFailureCode, refusalHere } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
 import { READ_FLAG, encodeReadCommand } from "./read-command-codec.ts"
+import { flagsOfPageBytes, roundedPageBytes } from "./answer-size.ts"
 import { HeldAnswers, overloadedByReads } from "./held-answers.ts"
 import { LocalAnswer } from "./local-answer.ts"
 import { type ExchangeListener, ReadExchange } from "./read-exchange.ts"
@@ -21,6 +23,8 @@ import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.t
 
 export class Exchanges {
   readonly held: HeldAnswers
+  /** The byte limit of answers, unless a command has a lower one. */
+  readonly pageBytes: number
   readonly #deps: CoordinatorDeps
   readonly #readLocally: LocalStore["read"]
   readonly #view: ClusterView
@@ -44,6 +48,7 @@ export class Exchanges {
     this.#latency = latency
     // Half of the time is for waiting, so that a refusal comes while another node may be tried.
     this.held = new HeldAnswers(deps.clock, deps.timeouts.readMs / 2, deps.maxHeldAnswerBytes)
+    this.pageBytes = roundedPageBytes(this.held.pageBytes)
     deps.router.handle(VERB.readData, (message) => this.#answered(message, false))
     deps.router.handle(VERB.readDigest, (message) => this.#answered(message, true))
     deps.router.handle(VERB.readFailed, (message) => this.#failed(message))
@@ -81,6 +86,14 @@ export class Exchanges {
     return target.kind === "range" ? rangeMs : readMs
   }
 
+  #maxBytes({ command: { pageBytes }, required }: ReadExchange): number {
+    if (pageBytes === undefined) return this.pageBytes
+    if (pageBytes === Infinity) return pageBytes
+    // An older release ignores the limit and resends all that follows with each page: the fewer pages, the better.
+    if (required > 1 && this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null) return this.pageBytes
+    return Math.min(roundedPageBytes(pageBytes), this.pageBytes)
+  }
+
   #speculate(exchange: ReadExchange, contacts: readonly NodeId[]): void {
     // A copy is slow on purpose where there is much else to do.
     if (exchange.spares.length === 0 || exchange.command.isBulk === true) return
@@ -109,7 +122,8 @@ export class Exchanges {
     const { command } = exchange
     const { router } = this.#deps
     const flags = (digest ? READ_FLAG.digest : 0) | (command.isBulk === true ? READ_FLAG.bulk : 0) | (command.isSerial === true ? READ_FLAG.serial : 0)
-    const out = router.begin(VERB.read, flags, exchange.requestId, patienceMs)
+    const limit = flagsOfPageBytes(this.#maxBytes(exchange))
+    const out = router.begin(VERB.read, flags | limit, exchange.requestId, patienceMs)
     encodeReadCommand(command, this.#requiredEpoch(command), out)
     if (!router.send(node)) this.#settleFailure(exchange, node, FAILURE.timeout)
   }
@@ -127,7 +141,7 @@ export class Exchanges {
 
   #readHere(exchange: ReadExchange): void {
     const { self } = this.#view
-    const writer = new LocalAnswer(exchange)
+    const writer = new LocalAnswer(exchange, this.#maxBytes(exchange))
     const finished = (): void => {
       if (writer.isWhole()) this.#settle(exchange, self, writer.out.view(), false)
       else this.#finish(exchange, overloadedByReads())

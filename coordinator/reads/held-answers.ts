@@ -55,6 +55,10 @@ export class HeldAnswers {
     this.#maxBytes = maxBytes
   }
 
+  /** The byte limit of one answer, so that the pages of one read from a few replicas fit within the bound. */
+  get pageBytes(): number {
+    return this.#maxBytes / 4
+  }
   get bytes(): number {
     return this.#bytes
   }

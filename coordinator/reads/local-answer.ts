@@ -10,8 +10,9 @@ export class LocalAnswer extends ResponseWriter {
   readonly #exchange: ReadExchange
   #countedBytes = 0
 
-  constructor(exchange: ReadExchange) {
+  constructor(exchange: ReadExchange, maxBytes: number) {
     super(1024)
+    this.maxBytes = maxBytes
     this.#exchange = exchange
   }
 

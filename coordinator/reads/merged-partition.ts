@@ -35,9 +35,10 @@ export function liveRows(partition: MergedPartition): number {
   return rows === 0 ? statics : rows
 }
 
-/** Hands on at most `limit` live rows; false when the sink had enough. */
-export function emitPartition(partition: MergedPartition, limit: number, sink: RowSink): boolean {
-  if (partition.deletion === null && partition.tombstones.length === 0 && partition.rows.length === 0) return true
+/** Hands on at most `limit` live rows; false when the sink had enough. `evenIfEmpty`: a cut follows, and refers to it. */
+export function emitPartition(partition: MergedPartition, limit: number, sink: RowSink, evenIfEmpty = false): boolean {
+  const isEmpty = partition.deletion === null && partition.tombstones.length === 0 && partition.rows.length === 0
+  if (isEmpty && !evenIfEmpty) return true
   sink.partition(partition.token, partition.key, partition.deletion)
   for (const tombstone of partition.tombstones) sink.rangeTombstone(tombstone)
   let left = limit

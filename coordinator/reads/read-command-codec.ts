@@ -16,7 +16,8 @@
 //
 // The message's flag 1 asks for a digest instead of the data; 2 says that the answer is part of a copy of many rows, and is in no hurry
 // (bulk-turns.ts). Releases that do not know it answer at once. 4 says that it is for a round of Paxos (replica.ts); releases that do not
-// know it answer as to any read. Versions: the transport's handshake fixes them. 1: this one.
+// know it answer as to any read. The upper five bits hold the answer's byte limit (answer-size.ts); releases that do
+// not know it answer without one. Versions: the transport's handshake fixes them. 1: this one.
 // What is bad about it: the whole command goes to every replica again for each page.
 import { type ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"

@@ -9,6 +9,7 @@ import type { NodeId } from "../../runtime/network.ts"
 import { areTimeouts } from "../requests/failure.ts"
 import type { InFlight } from "../requests/request-table.ts"
 import type { Trace } from "../requests/trace.ts"
+import { AnswerTooLargeError, READ_SIZE } from "./answer-size.ts"
 import type { HeldAnswers } from "./held-answers.ts"
 
 export interface ExchangeListener {
@@ -113,6 +114,10 @@ export class ReadExchange implements InFlight {
 
   failure(): RequestError {
     if (areTimeouts(this.failures)) return this.#timeout()
+    if (this.failures.some(({ code }) => code === READ_SIZE)) {
+      const { command, consistency, answers, required, failures } = this
+      return new AnswerTooLargeError(command.table, consistency, answers.length, required, failures, this.hasData())
+    }
     return new ReadFailureError(this.consistency, this.answers.length, this.required, this.failures, this.hasData())
   }
 

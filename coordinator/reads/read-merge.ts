@@ -1,6 +1,6 @@
 // Merges the answers of several replicas to one command.
 //
-// 1. An answer that reached a limit says nothing about what comes behind its last row: its FRONTIER. Behind the lowest
+// 1. An answer that reached a limit of rows or bytes says nothing about what follows: its FRONTIER. Behind the lowest
 //    frontier another replica's rows may be deleted or newer there, so that they are left out: the caller asks on from the
 //    frontier (short-read protection). Each round gets at least one row further.
 // 2. Partitions are merged in token and key order: the strongest partition deletion, the disjoint union of the range
@@ -13,15 +13,18 @@
 import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { mergeRows } from "../../data/reconcile.ts"
-import { coveringDeletion, disjointRangeTombstones, strongerDeletion } from "../../data/range-tombstones.ts"
+import {
+  type Bound, compareBounds, compareToBound, coveringDeletion, disjointRangeTombstones, endBound, startBound,
+  strongerDeletion,
+} from "../../data/range-tombstones.ts"
 import { decodeRow, rowBytes } from "../../data/row-format.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
-import type { Token } from "../../data/topology.ts"
 import { mergeEntries } from "../../data/view-entry.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { type MergedPartition, type MergedRow, comparePartitions } from "./merged-partition.ts"
-import { type PartitionRepair, repairOf } from "./read-repair.ts"
+import { type ReadPosition, boundAfterRow } from "./read-position.ts"
+import { type PartitionRepair, repairsOf } from "./read-repair.ts"
 import { type ResponsePartition, type ResponseRow, rowClustering } from "./response-reader.ts"
 import { isRowLive } from "./row-liveness.ts"
 
@@ -35,14 +38,9 @@ export interface MergedAnswer {
   readonly repairs: PartitionRepair[]
   /** Some answer ended at a limit: there may be more behind `cutAt` of the last partition, or behind that partition when null. */
   readonly isCut: boolean
-  readonly cutAt: Buffer | null
-}
-
-/** Where something is in reading order; `clustering` null: behind the whole partition. */
-interface Position {
-  readonly token: Token
-  readonly key: Buffer
-  readonly clustering: Buffer | null
+  readonly cutAt: Bound | null
+  /** Some answer ended at its byte limit. */
+  readonly isFull: boolean
 }
 
 export function mergeAnswers(command: ReadCommand, answers: readonly ReplicaAnswer[]): MergedAnswer {
@@ -61,47 +59,65 @@ class Merger {
     const frontier = this.#frontier(answers)
     const partitions: MergedPartition[] = []
     const repairs: PartitionRepair[] = []
+    const isFull = answers.some((answer) => answer.partitions.at(-1)?.cut !== undefined)
     for (const versions of groupPartitions(answers)) {
       const first = (versions.find((version) => version !== null) as ResponsePartition)
       if (frontier !== null && comparePartitions(first.token, first.key, frontier.token, frontier.key) > 0) break
       const isLast = frontier !== null && comparePartitions(first.token, first.key, frontier.token, frontier.key) === 0
-      const end = this.#lower(isLast ? (frontier as Position).clustering : null, this.#partitionFrontier(versions))
+      const end = this.#lower(isLast ? (frontier as ReadPosition).bound : null, this.#partitionFrontier(versions))
       partitions.push(this.#mergePartition(answers, versions, first, end, repairs))
-      if (end !== null) return { partitions, repairs, isCut: true, cutAt: end }
+      if (end !== null) return { partitions, repairs, isCut: true, cutAt: end, isFull }
     }
-    return { partitions, repairs, isCut: frontier !== null, cutAt: null }
+    return { partitions, repairs, isCut: frontier !== null, cutAt: null, isFull }
   }
 
   /** The lowest last position of an answer that reached the limit; null: all answers are complete. */
-  #frontier(answers: readonly ReplicaAnswer[]): Position | null {
-    let lowest: Position | null = null
+  #frontier(answers: readonly ReplicaAnswer[]): ReadPosition | null {
+    let lowest: ReadPosition | null = null
     for (const { partitions } of answers) {
       let live = 0
       for (const partition of partitions) live += partition.live
       const last = partitions.at(-1)
-      if (last === undefined || live < this.#command.limit) continue
-      const end: Position = { token: last.token, key: last.key, clustering: lastClustering(last) }
+      if (last === undefined || (last.cut === undefined && live < this.#command.limit)) continue
+      const end: ReadPosition = { token: last.token, key: last.key, bound: this.#endOf(last) }
       if (lowest === null || this.#comparePositions(end, lowest) < 0) lowest = end
     }
     return lowest
   }
 
   /** The same within one partition, for answers that reached the limit per partition. */
-  #partitionFrontier(versions: readonly (ResponsePartition | null)[]): Buffer | null {
-    let lowest: Buffer | null = null
+  #partitionFrontier(versions: readonly (ResponsePartition | null)[]): Bound | null {
+    let lowest: Bound | null = null
     if (this.#command.perPartitionLimit === NO_LIMIT) return null
     for (const version of versions) {
       if (version === null || version.live < this.#command.perPartitionLimit) continue
-      lowest = this.#lower(lowest, lastClustering(version))
+      lowest = this.#lower(lowest, this.#endOf(version))
     }
     return lowest
   }
 
+  /** How far an answer that reached a limit has read in the partition. Null: to its end. */
+  #endOf({ cut, rows }: ResponsePartition): Bound | null {
+    if (cut !== undefined) return cut
+    const last = rows.at(-1)
+    return last === undefined || last.isStatic ? null : boundAfterRow(rowClustering(last.bytes), this.#command.reversed)
+  }
+
   /** The earlier in reading order; null is the end. */
-  #lower(a: Buffer | null, b: Buffer | null): Buffer | null {
+  #lower(a: Bound | null, b: Bound | null): Bound | null {
     if (a === null) return b
     if (b === null) return a
-    return this.#compareClusterings(a, b) <= 0 ? a : b
+    return this.#compareBounds(a, b) <= 0 ? a : b
+  }
+
+  #compareBounds(a: Bound, b: Bound): number {
+    const order = compareBounds(a, b, this.#command.table.compareClustering)
+    return this.#command.reversed ? -order : order
+  }
+
+  #isPast(clustering: Buffer, { prefix, side }: Bound): boolean {
+    const order = compareToBound(clustering, 0, clustering.length, prefix, side, this.#command.table.compareClustering)
+    return this.#command.reversed ? order < 0 : order > 0
   }
 
   #compareClusterings(a: Buffer, b: Buffer): number {
@@ -109,15 +125,15 @@ class Merger {
     return this.#command.reversed ? -order : order
   }
 
-  #comparePositions(a: Position, b: Position): number {
+  #comparePositions(a: ReadPosition, b: ReadPosition): number {
     const order = comparePartitions(a.token, a.key, b.token, b.key)
     if (order !== 0) return order
-    if (a.clustering === null || b.clustering === null) return a.clustering === b.clustering ? 0 : a.clustering === null ? 1 : -1
-    return this.#compareClusterings(a.clustering, b.clustering)
+    if (a.bound === null || b.bound === null) return a.bound === b.bound ? 0 : a.bound === null ? 1 : -1
+    return this.#compareBounds(a.bound, b.bound)
   }
 
   #mergePartition(
-    answers: readonly ReplicaAnswer[], versions: readonly (ResponsePartition | null)[], first: ResponsePartition, end: Buffer | null, repairs: PartitionRepair[],
+    answers: readonly ReplicaAnswer[], versions: readonly (ResponsePartition | null)[], first: ResponsePartition, end: Bound | null, repairs: PartitionRepair[],
   ): MergedPartition {
     const { table } = this.#command
     let deletion: Deletion | null = null
@@ -125,7 +141,11 @@ class Merger {
     for (const version of versions) {
       if (version === null) continue
       deletion = strongerDeletion(deletion, version.deletion)
-      tombstones.push(...version.tombstones)
+      for (const tombstone of version.tombstones) {
+        // Past the frontier a replica may have left out tombstones that it has: they must not be taken for missing.
+        const first = this.#command.reversed ? endBound(tombstone) : startBound(tombstone)
+        if (end === null || this.#compareBounds(first, end) < 0) tombstones.push(tombstone)
+      }
     }
     const merged: MergedPartition = {
       token: first.token, key: first.key, deletion, rows: [],
@@ -136,15 +156,14 @@ class Merger {
     if (table.kind === "view" || table.options.readRepair === "NONE") return merged
     ours.forEach(({ version, rows }, index) => {
       const { node } = answers[index] as ReplicaAnswer
-      const repair = repairOf(this.#command, merged, version, rows)
-      if (repair !== null) repairs.push({ node, mutation: repair })
+      for (const mutation of repairsOf(this.#command, merged, version, rows)) repairs.push({ node, mutation })
     })
     return merged
   }
 
   /** A merge of sorted lists: at each step all versions of the next clustering. */
   #mergeRows(
-    versions: readonly (ResponsePartition | null)[], merged: MergedPartition, end: Buffer | null, ours: readonly { rows: Map<MergedRow, Row> }[],
+    versions: readonly (ResponsePartition | null)[], merged: MergedPartition, end: Bound | null, ours: readonly { rows: Map<MergedRow, Row> }[],
   ): void {
     const at = versions.map(() => 0)
     const next = versions.map((version) => version?.rows[0] ?? null)
@@ -152,7 +171,7 @@ class Merger {
       let lowest: ResponseRow | null = null
       for (const row of next) if (row !== null && (lowest === null || this.#compareRows(row, lowest) < 0)) lowest = row
       if (lowest === null) return
-      if (end !== null && !lowest.isStatic && this.#compareClusterings(rowClustering(lowest.bytes), end) > 0) return
+      if (end !== null && !lowest.isStatic && this.#isPast(rowClustering(lowest.bytes), end)) return
       const group: { readonly index: number; readonly row: Row }[] = []
       next.forEach((row, index) => {
         if (row === null || this.#compareRows(row, lowest) !== 0) return
@@ -184,12 +203,6 @@ class Merger {
     } else row = mergeRows(versions, covering)
     return row === null ? null : { row, bytes: rowBytes(row), live: isRowLive(table, merged.key, row, nowSeconds) }
   }
-}
-
-/** Of the last row that is not static; null: everything of the partition was there. */
-function lastClustering(partition: ResponsePartition): Buffer | null {
-  const last = partition.rows.at(-1)
-  return last === undefined || last.isStatic ? null : rowClustering(last.bytes)
 }
 
 /** For each partition in order: the version of every answer, or null. */

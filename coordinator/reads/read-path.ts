@@ -7,6 +7,8 @@
 //    the sink. Else all are asked for the data, which is merged, and who was behind is repaired first (read-reconciler.ts).
 // 4. A range goes piece by piece round the ring, each piece to its own replicas, until the limit is reached
 //    (ring-pieces.ts).
+// 5. Every answer has a byte limit. When one ends there, the read continues page by page (paged-read.ts), unless the
+//    caller asked for a single page.
 import { CONSISTENCY, type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -20,17 +22,21 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import { type Maybe, assert, isPromise } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { validateForRead } from "../cluster/consistency.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { Trace } from "../requests/trace.ts"
 import { CountingSink } from "./counting-sink.ts"
 import type { Exchanges } from "./exchanges.ts"
+import { overloadedByReads } from "./held-answers.ts"
 import { FAILURE } from "../requests/failure.ts"
 import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
+import { PagedRead } from "./paged-read.ts"
 import type { ReadAnswer, ReadExchange } from "./read-exchange.ts"
 import type { ReadReconciler } from "./read-reconciler.ts"
 import { type ReadReplicas, chooseReplicas } from "./read-replicas.ts"
-import { digestResponse, replayResponse } from "./read-response.ts"
+import { digestResponse, isCutResponse, replayResponse } from "./read-response.ts"
 import type { ReplicaLatency } from "./replica-latency.ts"
 import { type RingPiece, ringPieces } from "../cluster/ring-pieces.ts"
 
@@ -189,13 +195,9 @@ export class ReadPath {
     try {
       const data = exchange.answers.find(({ isDigest }) => !isDigest)
       assert(data !== undefined, "a satisfied exchange has data")
-      if (!areEqual(exchange, data, read.command.table)) {
-        exchange.trace?.event("Digest mismatch: replicas differ, reading full data from all of them")
-        const contacts = exchange.answers.map(({ node }) => node)
-        // All is read again: these answers must not stand in the way of that.
-        exchange.release()
-        const merged = this.#reconciler.read(read.command, { required: contacts.length, contacts, spares: [] }, read.consistency, read.sink, exchange.trace)
-        this.#settle(merged, read.consistency, read.completion)
+      const isEqual = areEqual(exchange, data, read.command.table)
+      if (!isEqual || isCutResponse(data.bytes)) {
+        this.#settle(this.#finishSlowly(read, exchange, data, isEqual), read.consistency, read.completion)
         return
       }
       replayResponse(data.bytes, read.sink)
@@ -204,6 +206,57 @@ export class ReadPath {
       return
     }
     read.completion.done(null)
+  }
+
+  /** The replicas differ, or their answers ended at the byte limit. */
+  async #finishSlowly(read: DigestRead, exchange: ReadExchange, data: ReadAnswer, isEqual: boolean): Promise<void> {
+    const { command, consistency } = read
+    const { trace } = exchange
+    const pages = command.pageBytes === undefined ? new PagedRead(ownReadCommand(command), read.sink) : null
+    const sink = pages ?? read.sink
+    // The answers of this exchange must not stand in the way of the next one.
+    exchange.release()
+    if (isEqual) replayResponse(data.bytes, sink)
+    else if (this.#mustReadWhole(command, data)) {
+      return this.#readPage(read, { ...command, pageBytes: Infinity }, read.sink, trace)
+    } else {
+      trace?.event("Digest mismatch: replicas differ, reading full data from all of them")
+      const contacts = exchange.answers.map(({ node }) => node)
+      const replicas = { required: contacts.length, contacts, spares: [] }
+      await this.#reconciler.read(command, replicas, consistency, sink, trace)
+    }
+    for (let next = pages?.next() ?? null; next !== null; next = pages?.next() ?? null) {
+      if (read.completion.isUnwanted === true) throw overloadedByReads()
+      trace?.event("Replica answers reached their size limit: reading the next page")
+      await this.#readPage(read, { ...next, pageBytes: this.#exchanges.pageBytes }, sink, trace)
+    }
+  }
+
+  /**
+   * Older releases digest their whole answer, which never matches a page, and may be unable to send it for a merge.
+   * This node's own answer needs no message, so it can do without the limit.
+   */
+  #mustReadWhole(command: ReadCommand, data: ReadAnswer): boolean {
+    if (command.pageBytes !== undefined || data.node !== this.#view.self || !isCutResponse(data.bytes)) return false
+    return this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
+  }
+
+  /** Reads a further command in the way of `read`: at its level, or from its nodes. */
+  #readPage(read: DigestRead, command: ReadCommand, sink: RowSink, trace: Trace | null): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const completion: Completion = {
+        done: (error) => (error === null ? resolve() : reject(error)),
+        holdsPart: true,
+        get isUnwanted() {
+          return read.completion.isUnwanted === true
+        },
+      }
+      const nodes = read.fixedNodes
+      this.#deps.router.tracing.run(trace, () => {
+        if (nodes === null) this.read(command, read.consistency, sink, completion)
+        else this.readFrom(command, nodes, sink, completion)
+      })
+    })
   }
 
   /** A replica was ahead of this node's metadata: catch up, choose again. */
@@ -295,6 +348,11 @@ class DigestRead {
     this.completion = completion
     this.#replicas = replicas
     this.#epoch = epoch
+  }
+
+  /** The nodes given to `readFrom`. Null: the replicas were chosen for a consistency level. */
+  get fixedNodes(): readonly number[] | null {
+    return this.#epoch === Infinity ? this.#replicas.contacts : null
   }
 
   start(exchanges: Exchanges): void {

@@ -1,5 +1,7 @@
 // The slow half of a read: full data from all replicas contacted, merged (read-merge.ts), those that were behind repaired
 // and waited for, and on past the frontier until the limit is reached or all is read.
+//
+// It reads one page: when an answer ends at its byte limit, the sink gets what is merged so far and is told the cut.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -17,10 +19,15 @@ import type { Trace } from "../requests/trace.ts"
 import type { ExchangeListener, ReadExchange } from "./read-exchange.ts"
 import { type MergedPartition, comparePartitions, emitPartition, liveRows } from "./merged-partition.ts"
 import { type MergedAnswer, mergeAnswers } from "./read-merge.ts"
+import { laterPartitions, restOfPartition } from "./read-position.ts"
 import type { PartitionRepair } from "./read-repair.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
 import { readResponse } from "./response-reader.ts"
 import type { WritePath } from "../writes/write-path.ts"
+
+/** Repairs that are in flight at once for one read, so that they fit in a link's queue and in the write timeout. */
+const REPAIRS_AT_ONCE = 1024
+const REPAIR_BYTES_AT_ONCE = 1 << 20
 
 export class ReadReconciler {
   readonly #deps: CoordinatorDeps
@@ -58,6 +65,11 @@ export class ReadReconciler {
         open = partition
       }
       next = open === null ? null : continuation(command, next, open, merged, left)
+      if (next !== null && open !== null && merged.isFull) {
+        const limit = Math.min(command.perPartitionLimit, left)
+        if (emitPartition(open, limit, sink, true)) sink.cut?.(next.target.kind === "partition" ? merged.cutAt : null)
+        return
+      }
     }
     if (open !== null) emit(open)
   }
@@ -66,7 +78,9 @@ export class ReadReconciler {
     const { exchange, epoch } = await this.#exchange(command, replicas, consistency, trace)
     try {
       const merged = mergeAnswers(command, exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })))
-      if (merged.repairs.length > 0) await this.#deps.router.tracing.run(trace, () => this.#repair(command, merged.repairs, epoch, replicas, consistency))
+      for (const batch of batches(merged.repairs)) {
+        await this.#deps.router.tracing.run(trace, () => this.#repair(command, batch, epoch, replicas, consistency))
+      }
       return merged
     } finally {
       exchange.release()
@@ -123,22 +137,34 @@ export class ReadReconciler {
   }
 }
 
+function* batches(repairs: readonly PartitionRepair[]): Generator<PartitionRepair[]> {
+  let batch: PartitionRepair[] = []
+  let bytes = 0
+  for (const repair of repairs) {
+    batch.push(repair)
+    bytes += repair.mutation.length
+    if (batch.length < REPAIRS_AT_ONCE && bytes < REPAIR_BYTES_AT_ONCE) continue
+    yield batch
+    batch = []
+    bytes = 0
+  }
+  if (batch.length > 0) yield batch
+}
+
 /** Where to read on; null: the limit is reached or everything was read. */
 function continuation(whole: ReadCommand, round: ReadCommand, open: MergedPartition, merged: MergedAnswer, left: number): ReadCommand | null {
   // A live static row counts only when no row behind it does: until the partition is whole it takes up no limit.
   const rows = open.rows.filter(({ row, live }) => live && !row.isStatic).length
   const inPartition = Math.min(left, whole.perPartitionLimit) - rows
   const more = left - Math.min(liveRows(open), whole.perPartitionLimit)
-  const after = (clustering: Buffer | null) => ({ token: open.token, key: open.key, clustering })
-  if (merged.cutAt !== null && inPartition > 0) {
-    // The rest of this partition first, by itself: its own limit is partly used up.
-    const target = { kind: "partition", token: open.token, key: open.key } as const
-    return { ...whole, target, limit: inPartition, perPartitionLimit: NO_LIMIT, after: after(merged.cutAt) }
-  }
+  const position = { token: open.token, key: open.key, bound: merged.cutAt }
+  const rest = inPartition > 0 ? restOfPartition(whole, position) : null
+  // The rest of this partition first, by itself: its own limit is partly used up.
+  if (rest !== null) return { ...rest, limit: inPartition, perPartitionLimit: NO_LIMIT }
   const isPart = round.target.kind === "partition"
   // A range goes on behind the partition when its answers were cut there, or when the partition was finished by itself.
-  if (whole.target.kind === "partition" || more <= 0 || !(merged.isCut || isPart)) return null
-  return { ...whole, limit: more, after: after(null) }
+  const later = more > 0 && (merged.isCut || isPart) ? laterPartitions(whole, position) : null
+  return later === null ? null : { ...later, limit: more }
 }
 
 /** Adds what a later round found of the same partition; the static row has been seen. */

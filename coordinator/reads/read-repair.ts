@@ -1,8 +1,11 @@
-// What a replica lacks of a merged partition, as a mutation for it.
+// What a replica lacks of a merged partition, as mutations for it.
+import { ByteWriter } from "../../data/bytes.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { compareDeletions } from "../../data/range-tombstones.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { rowDifference } from "../../data/reconcile.ts"
+import { encodeRangeTombstone, rowBytes } from "../../data/row-format.ts"
+import { RowMutations } from "../../data/row-parts.ts"
 import { CELL_KIND, type Deletion, type RangeTombstone, type Row } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -10,27 +13,32 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { MergedPartition, MergedRow } from "./merged-partition.ts"
 import type { ResponsePartition } from "./response-reader.ts"
 
+/** A larger repair is split, so that each part fits in a message and in a commit log segment. */
+const MAX_REPAIR_BYTES = 256 << 10
+
 export interface PartitionRepair {
   readonly node: NodeId
   readonly mutation: Buffer
 }
 
 /**
- * Null when the replica has everything. `theirs`: the replica's partition, null when it has no trace of it; `rows`: its
+ * Empty when the replica has everything. `theirs`: the replica's partition, null when it has no trace of it; `rows`: its
  * version of each merged row.
  */
-export function repairOf(command: ReadCommand, merged: MergedPartition, theirs: ResponsePartition | null, rows: ReadonlyMap<MergedRow, Row>): Buffer | null {
+export function repairsOf(
+  command: ReadCommand, merged: MergedPartition, theirs: ResponsePartition | null, rows: ReadonlyMap<MergedRow, Row>,
+): Buffer[] {
   const { table, nowSeconds } = command
   const purgedBefore = nowSeconds - table.options.gcGraceSeconds
   const isWanted = (deletion: Deletion): boolean => theirs !== null || deletion.localDeletionTime >= purgedBefore
   const deletion = lacksDeletion(merged.deletion, theirs?.deletion ?? null) && isWanted(merged.deletion) ? merged.deletion : null
-  const tombstones = merged.tombstones.filter((tombstone) => !hasTombstone(theirs, tombstone, table) && isWanted(tombstone.deletion))
+  const tombstones = missingTombstones(merged.tombstones, theirs, table).filter((one) => isWanted(one.deletion))
   const missing: Row[] = []
   for (const row of merged.rows) {
     const part = missingPart(row.row, rows.get(row) ?? null, purgedBefore)
     if (part !== null) missing.push(part)
   }
-  if (deletion === null && tombstones.length === 0 && missing.length === 0) return null
+  if (deletion === null && tombstones.length === 0 && missing.length === 0) return []
   // Items of a mutation are in clustering order, also when the read was not.
   if (command.reversed) missing.reverse()
   const writer = new MutationWriter(512)
@@ -42,21 +50,38 @@ export function repairOf(command: ReadCommand, merged: MergedPartition, theirs: 
   for (const tombstone of tombstones) writer.rangeTombstone(tombstone)
   for (const row of missing) if (!row.isStatic) writer.row(row)
   writer.endUpdate()
-  return Buffer.from(writer.end())
+  const whole = writer.end()
+  if (whole.length <= MAX_REPAIR_BYTES) return [Buffer.from(whole)]
+  const parts = new RowMutations(table.id, MAX_REPAIR_BYTES)
+  const mutations: Buffer[] = []
+  const take = (made: Iterable<{ readonly mutation: Buffer }>): void => {
+    for (const { mutation } of made) mutations.push(Buffer.from(mutation))
+  }
+  parts.partition(merged.key, merged.token)
+  if (deletion !== null) take(parts.partitionDeletion(deletion))
+  for (const tombstone of tombstones) take(parts.rangeTombstone(tombstone))
+  for (const row of [...statics, ...missing.filter(({ isStatic }) => !isStatic)]) take(parts.item(rowBytes(row), 0))
+  take(parts.rest())
+  return mutations
 }
 
 function lacksDeletion(merged: Deletion | null, theirs: Deletion | null): merged is Deletion {
   return merged !== null && (theirs === null || compareDeletions(merged, theirs) > 0)
 }
 
-function hasTombstone(theirs: ResponsePartition | null, tombstone: RangeTombstone, { keyForms }: TableSchema): boolean {
-  if (theirs === null) return false
+function missingTombstones(
+  merged: readonly RangeTombstone[], theirs: ResponsePartition | null, { keyForms }: TableSchema,
+): readonly RangeTombstone[] {
+  if (theirs === null || merged.length === 0) return merged
   const form = keyForms.clustering ?? ((bound: Uint8Array) => bound)
-  return theirs.tombstones.some(
-    (other) =>
-      compareDeletions(other.deletion, tombstone.deletion) === 0 && other.startInclusive === tombstone.startInclusive &&
-      other.endInclusive === tombstone.endInclusive && Buffer.compare(form(other.start), form(tombstone.start)) === 0 && Buffer.compare(form(other.end), form(tombstone.end)) === 0,
-  )
+  const out = new ByteWriter(64)
+  const identity = (tombstone: RangeTombstone): string => {
+    out.reset()
+    encodeRangeTombstone({ ...tombstone, start: form(tombstone.start), end: form(tombstone.end) }, out)
+    return out.view().toString("latin1")
+  }
+  const present = new Set(theirs.tombstones.map(identity))
+  return merged.filter((tombstone) => !present.has(identity(tombstone)))
 }
 
 /** What of the merged row the replica's version lacks; null: nothing. `purgedBefore`: tombstones older than this it may have purged. */

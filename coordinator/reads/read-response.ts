@@ -6,26 +6,32 @@
 //   2 row, 3 live row   a row (row-format.ts), which begins with its size
 //   4 range tombstone   a range tombstone (row-format.ts)
 //   5 end of partition
+//   6 cut               i8 side (0: after the last partition), u32 size, clustering prefix, u8 6
+//
+// A cut is the last entry of a response that ended at its byte limit, and is sent only if the request named one. It
+// repeats its tag, so that the last byte of a response tells whether it is complete.
 //
 // The digest (VERB.readDigest, 16 bytes) is the MD5 of these bytes; of a view only of the partitions and rows that are
 // live, since what cannot be seen may differ between replicas that agree on what can (views.md, section 0). Where equal
 // clusterings may have other bytes (data/key-forms.ts) it is that of the key forms.
 //
 // Versions: the transport's handshake fixes them. 1: this one.
-// What is bad about it: one message holds the whole page; a page of huge rows is a huge message.
+// What is bad about it: a row is never split, so a row that is larger than a message cannot be sent.
 import { type Buffer, md5 } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
+import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart, decodeRangeTombstone, encodeRangeTombstone, itemFlags } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 
-export const ENTRY = { partition: 1, row: 2, liveRow: 3, rangeTombstone: 4, partitionEnd: 5 } as const
+export const ENTRY = { partition: 1, row: 2, liveRow: 3, rangeTombstone: 4, partitionEnd: 5, cut: 6 } as const
 
 /** A sink that writes the response. One at a time may be in use. */
 export class ResponseWriter implements RowSink {
   readonly out: ByteWriter
+  maxBytes = Infinity
   #isStopped = false
 
   constructor(capacity = 4096) {
@@ -66,6 +72,19 @@ export class ResponseWriter implements RowSink {
   partitionEnd(): void {
     this.out.uint8(ENTRY.partitionEnd)
   }
+  cut(bound: Bound | null): void {
+    const out = this.out
+    out.uint8(ENTRY.cut)
+    out.uint8((bound?.side ?? 0) & 0xff)
+    out.uint32(bound?.prefix.length ?? 0)
+    if (bound !== null) out.bytes(bound.prefix)
+    out.uint8(ENTRY.cut)
+  }
+}
+
+/** Whether a response of rows ended at its byte limit. */
+export function isCutResponse(response: Buffer): boolean {
+  return response.length > 0 && response[response.length - 1] === ENTRY.cut
 }
 
 /** Hands a response on to a sink, as if it were read here. False when the sink stopped it. Throws CorruptionError. */
@@ -90,6 +109,9 @@ export function replayResponse(response: Buffer, sink: RowSink): boolean {
       case ENTRY.partitionEnd:
         sink.partitionEnd()
         break
+      case ENTRY.cut:
+        replayCut(reader, sink)
+        break
       default:
         reader.fail(`an entry of a read response, found ${tag}`)
     }
@@ -105,6 +127,13 @@ function replayPartition(reader: ByteReader, sink: RowSink): void {
       ? null
       : { timestampHigh: reader.int32("deletion"), timestampLow: reader.uint32("deletion"), localDeletionTime: reader.uint32("local deletion time") }
   sink.partition(token, key, deletion)
+}
+
+function replayCut(reader: ByteReader, sink: RowSink): void {
+  const side = reader.uint8("side of a cut")
+  const prefix = reader.bytes(reader.uint32("size of a cut"), "cut")
+  if (reader.uint8("end of a cut") !== ENTRY.cut || reader.remaining > 0) reader.fail("the end of a read response")
+  sink.cut?.(side === 0 ? null : { prefix, side: side === 1 ? 1 : -1 })
 }
 
 function rowSize(reader: ByteReader): number {
@@ -151,6 +180,9 @@ class FormedClusterings implements RowSink {
   partitionEnd(): void {
     this.#to.partitionEnd()
   }
+  cut(bound: Bound | null): void {
+    this.#to.cut(bound === null ? null : { ...bound, prefix: this.#form(bound.prefix) })
+  }
 }
 
 /** Keeps live rows and the partitions that have one. */
@@ -172,4 +204,9 @@ class LiveRows implements RowSink {
     return this.#to.row(bytes, from, to, live)
   }
   partitionEnd(): void {}
+  /** Equal live rows prove nothing unless both replicas stopped at the same position. */
+  cut(bound: Bound | null): void {
+    if (this.#partition !== null) this.#to.partition(this.#partition.token, this.#partition.key, null)
+    this.#to.cut?.(bound)
+  }
 }

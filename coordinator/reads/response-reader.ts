@@ -2,6 +2,7 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
+import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { Token } from "../../data/topology.ts"
 import { replayResponse } from "./read-response.ts"
@@ -21,6 +22,8 @@ export interface ResponsePartition {
   readonly rows: ResponseRow[]
   /** Live rows, as limits count them. */
   live: number
+  /** Set in the last partition of a response that ended at its byte limit: see RowSink.cut. */
+  cut?: Bound | null
 }
 
 /** REQUIRES: `response` is kept. Throws CorruptionError. */
@@ -60,5 +63,9 @@ class ResponseReader implements RowSink {
   partitionEnd(): void {
     const partition = this.partitions.at(-1)
     if (partition !== undefined && partition.live === 0 && this.#staticLive) partition.live = 1
+  }
+  cut(bound: Bound | null): void {
+    const partition = this.partitions.at(-1)
+    if (partition !== undefined) partition.cut = bound
   }
 }

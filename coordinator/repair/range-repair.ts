@@ -9,14 +9,14 @@
 import { RequestError } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { LeafDigest } from "../../data/range-digest.ts"
-import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { Token, TokenRange } from "../../data/topology.ts"
+import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
+import type { ReadPosition } from "../reads/read-position.ts"
+import { ScanPage } from "../reads/scan-page.ts"
 import type { DigestAnswer, DigestExchange } from "./digest-exchange.ts"
 import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./token-tree.ts"
 
@@ -133,22 +133,21 @@ class RangeRepair {
 
   async #reconcile({ range, rows, bytes }: Difference): Promise<number> {
     const { table, replicas } = this.#task
-    // Of large rows fewer: each replica's page, and each mutation, must fit in a message.
+    // The table's read_repair option applies to clients' reads only.
+    const repaired: TableSchema = { ...table, options: { ...table.options, readRepair: "BLOCKING" } }
+    // Replicas of releases without a byte limit need a row limit that fits the size of the rows.
     const limit = Math.max(1, Math.min(ROWS_PER_PAGE, Math.floor(BYTES_PER_PAGE / Math.max(1, bytes / Math.max(1, rows)))))
     let mutations = 0
-    for (let after: ReadCommand["after"] = null; ; ) {
-      const { place, sent } = await this.#attempts(async () => {
-        const found = new Place(table, after)
-        const command: ReadCommand = {
-          // Whether reads repair is a matter of theirs.
-          table: { ...table, options: { ...table.options, readRepair: "BLOCKING" } }, nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6),
-          target: { kind: "range", range }, slices: null, reversed: false, limit, perPartitionLimit: NO_LIMIT, after,
-        }
-        return { sent: await this.#options.reconcile(command, replicas, found), place: found }
+    for (let from: ReadPosition | null = null; ; ) {
+      const start: ReadPosition | null = from
+      const { end, sent } = await this.#attempts(async () => {
+        const nowSeconds = Math.floor(this.#options.clock.nowMicros() / 1e6)
+        const page = new ScanPage({ table: repaired, nowSeconds, range, limit, pageBytes: BYTES_PER_PAGE }, start, null)
+        return { sent: await this.#options.reconcile(page.command, replicas, page), end: page.end }
       })
       mutations += sent
-      if (!place.hasMoved || place.live < limit) return mutations
-      after = place.last
+      if (end === null) return mutations
+      from = end
     }
   }
 
@@ -173,38 +172,4 @@ export function notAlive(snapshot: Snapshot, node: NodeId): string {
 function addressOf({ nodes }: Snapshot, node: NodeId): string {
   const found = nodes.get(node)
   return found === undefined ? `node ${node}` : `/${found.listenAddress}:${found.listenPort}`
-}
-
-/** How far a page came. */
-class Place implements RowSink {
-  readonly ignoresRangeTombstones = true
-  last: ReadCommand["after"]
-  hasMoved = false
-  live = 0
-  readonly #hasClustering: boolean
-  #token: Token = { high: 0, low: 0 }
-  #key: Buffer = Buffer.alloc(0)
-
-  constructor(table: TableSchema, after: ReadCommand["after"]) {
-    this.#hasClustering = table.clustering.length > 0
-    this.last = after
-  }
-  partition(token: Token, key: Uint8Array): void {
-    this.#token = { high: token.high, low: token.low }
-    this.#key = Buffer.from(key)
-    if (this.last !== null && this.#key.equals(this.last.key)) return
-    this.hasMoved = true
-    this.last = { token: this.#token, key: this.#key, clustering: null }
-  }
-  rangeTombstone(): void {}
-  row(bytes: Uint8Array, from: number, _to: number, live: boolean): boolean {
-    const source = bytes as Buffer
-    if (live) this.live++
-    if ((itemFlags(source, from) & FLAG.static) !== 0) return true
-    this.hasMoved = true
-    // A partition that can have one row only is finished with it.
-    if (this.#hasClustering) this.last = { token: this.#token, key: this.#key, clustering: Buffer.from(source.subarray(clusteringStart(from), clusteringEnd(source, from))) }
-    return true
-  }
-  partitionEnd(): void {}
 }

@@ -16,13 +16,12 @@
 // Example: two messages "a" and "bc" on the data lane:
 //   01 01 0002 | 00000001 61 | 00000002 6263 | crc
 // What is bad about it: TCP and the CRC both check the bytes; a message over 64 KiB is copied into a buffer of its own size.
-import type { Lane } from "../network.ts"
+import { type Lane, MAX_MESSAGE_SIZE } from "../network.ts"
 import { crc32 } from "../pure.ts"
 
 export const FRAME_VERSION = 1
 export const FRAME_SIZE = 64 * 1024
-/** Twice the largest mutation and what belongs to it: the commit of a conditional update carries the update twice. */
-export const MAX_MESSAGE_SIZE = 33 * 1024 * 1024
+export { MAX_MESSAGE_SIZE }
 const HEADER_SIZE = 4
 const CRC_SIZE = 4
 const MAX_COUNT = 0xffff

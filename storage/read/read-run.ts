@@ -4,12 +4,17 @@
 // SHARE rows it stops in the middle of everything, remembers its place, and is called again in another turn of the event
 // loop. Between two shares nothing is held: flushes, compactions and writes go on, and the next share reads what is there
 // then. So a read of more than a share is not one point in time; shorter ones are.
+//
+// A sink may set a byte limit (RowSink.maxBytes). Everything examined counts towards it, also rows that a tombstone
+// hides. A read that is cut has always advanced by at least one row, range tombstone or partition.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { RowSink } from "../../data/local-store.ts"
-import { compareToBound, firstBehind, firstTouching } from "../../data/range-tombstones.ts"
+import {
+  type Bound, compareToBound, endBound, firstBehind, firstTouching, startBound,
+} from "../../data/range-tombstones.ts"
 import { type ClusteringSlice, type ReadCommand, ownReadCommand } from "../../data/read-command.ts"
 import type { RangeTombstone } from "../../data/row.ts"
-import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
+import { clusteringEnd, clusteringStart, itemSize } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64 } from "../../data/timestamp.ts"
 import { MIN_TOKEN, equalTokens, rangeContains, unwrap } from "../../data/token.ts"
@@ -23,6 +28,10 @@ import type { TableStore } from "../tables/table-store.ts"
 
 /** What a partition costs, in rows. */
 const PARTITION = 2
+/** What a partition or a range tombstone counts towards the byte limit, besides its key or bounds. */
+const OVERHEAD_BYTES = 24
+/** The part of the byte limit for one partition's range tombstones. The next page repeats those that it touches. */
+const TOMBSTONE_SHARE = 1 / 4
 
 type Position = NonNullable<ReadCommand["after"]>
 
@@ -44,6 +53,12 @@ export class ReadRun {
   #isInPartition = false
   #live = 0
   #staticIsLive = false
+  #maxBytes = Infinity
+  #examinedBytes = 0
+  /** The partition's key, range tombstones and static row. They count at its end, so that its rows get a full page. */
+  #headBytes = 0
+  /** Set when only some of the partition's range tombstones were sent: the read must not pass the last of them. */
+  #tombstonesEnd: Bound | null = null
 
   constructor(rowsPerShare: number) {
     this.#rowsPerShare = rowsPerShare
@@ -57,6 +72,8 @@ export class ReadRun {
     if (command.table.kind !== "view") this.#visibility = null
     else if (this.#visibility?.view !== command.table) this.#visibility = new ViewVisibility(command.table)
     this.#left = command.limit
+    this.#maxBytes = sink.maxBytes ?? Infinity
+    this.#examinedBytes = 0
     this.#stopped = false
     this.#position = command.after
     this.#isInPartition = false
@@ -116,7 +133,7 @@ export class ReadRun {
       const goesOn = after !== null && after.token.high === tokenHigh && after.token.low === tokenLow && key.equals(after.key)
       // The partition in whose middle the last share ended is gone.
       if (this.#isInPartition && !goesOn) this.#endPartition(this.#live)
-      if (compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) return
+      if (this.#stopped || compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) return
       walk.open(this.#merge, store.schema)
       this.#partition(store, { high: tokenHigh, low: tokenLow }, key, goesOn ? (after as Position).clustering : null)
       this.#merge.close()
@@ -142,7 +159,12 @@ export class ReadRun {
     const most = Math.min(this.#left, command.perPartitionLimit)
     while (live < most && !this.#stopped) {
       const step = merge.step()
+      if (this.#tombstonesEnd !== null && (step === STEP.end || this.#isPast(this.#tombstonesEnd))) {
+        this.#cut(this.#tombstonesEnd)
+        return
+      }
       if (step === STEP.end) break
+      this.#examinedBytes += step === STEP.row ? merge.end - merge.at : itemSize(merge.placeBytes, merge.placeAt)
       if (step === STEP.row) {
         this.#output.announce()
         const isLive = this.#rowIsLive(key)
@@ -150,8 +172,14 @@ export class ReadRun {
         if (!sink.row(merge.bytes, merge.at, merge.end, isLive)) this.#stopped = true
       }
       // Without clustering columns there is no place behind the one row: an empty clustering would read it again.
-      if (merge.work >= this.#rowsPerShare && live < most && !this.#stopped && command.table.clustering.length > 0) {
+      const isFull = this.#examinedBytes >= this.#maxBytes
+      const mustStop = isFull || merge.work >= this.#rowsPerShare
+      if (mustStop && live < most && !this.#stopped && command.table.clustering.length > 0) {
         const place = merge.placeBytes.subarray(clusteringStart(merge.placeAt), clusteringEnd(merge.placeBytes, merge.placeAt))
+        if (isFull) {
+          this.#cut({ prefix: place, side: command.reversed ? -1 : 1 })
+          return
+        }
         const ownKey = Buffer.from(key)
         this.#output.keep(ownKey)
         this.#isInPartition = true
@@ -163,6 +191,22 @@ export class ReadRun {
     this.#endPartition(live)
   }
 
+  /** Whether the row that the merge examined last lies beyond the bound, in reading order. */
+  #isPast({ prefix, side }: Bound): boolean {
+    const { table, reversed } = this.#command as ReadCommand
+    const { placeBytes: bytes, placeAt: at } = this.#merge
+    const order = compareToBound(bytes, clusteringStart(at), clusteringEnd(bytes, at), prefix, side, table.compareClustering)
+    return reversed ? order < 0 : order > 0
+  }
+
+  /** Ends the read at its byte limit. The partition is announced even if it is empty, since the position is in it. */
+  #cut(bound: Bound | null): void {
+    this.#stopped = true
+    this.#output.announce()
+    this.#output.finish()
+    ;(this.#sink as RowSink).cut?.(bound)
+  }
+
   /** Tells what comes before the rows. */
   #beginPartition(token: Token, key: Uint8Array, slices: readonly ClusteringSlice[]): void {
     const { table } = this.#command as ReadCommand
@@ -170,31 +214,49 @@ export class ReadRun {
     const merge = this.#merge
     const output = this.#output
     output.start(sink, token, key, merge.deletion)
+    this.#headBytes = OVERHEAD_BYTES + key.length
+    this.#tombstonesEnd = null
     if (merge.deletion !== null) output.announce()
     if (sink.ignoresRangeTombstones !== true && merge.tombstones.length > 0) this.#tellTombstones(sink, slices)
     this.#staticIsLive = table.statics.length > 0 && merge.static() && this.#staticRow(key)
     this.#live = 0
   }
 
+  /** In clustering order. If there are too many for one page, those that come first in reading order. */
   #tellTombstones(sink: RowSink, slices: readonly ClusteringSlice[]): void {
-    const { compareClustering } = (this.#command as ReadCommand).table
+    const { table: { compareClustering }, reversed } = this.#command as ReadCommand
     const { tombstones } = this.#merge
-    let told = 0
-    for (const slice of slices) {
+    const chosen: RangeTombstone[] = []
+    let bytes = 0
+    for (const slice of reversed ? slices.toReversed() : slices) {
+      const first = firstTouching(tombstones, slice, compareClustering)
       const end = firstBehind(tombstones, slice, compareClustering)
-      for (let index = Math.max(told, firstTouching(tombstones, slice, compareClustering)); index < end; index++) {
-        this.#output.announce()
-        sink.rangeTombstone(tombstones[index] as RangeTombstone)
-        told = index + 1
+      for (let count = 0; count < end - first && this.#tombstonesEnd === null; count++) {
+        const tombstone = tombstones[reversed ? end - 1 - count : first + count] as RangeTombstone
+        const previous = chosen.at(-1)
+        if (tombstone === previous) continue
+        if (previous !== undefined && bytes >= this.#maxBytes * TOMBSTONE_SHARE) {
+          const { prefix, side } = reversed ? startBound(previous) : endBound(previous)
+          this.#tombstonesEnd = { prefix: Buffer.from(prefix), side }
+        } else {
+          chosen.push(tombstone)
+          bytes += OVERHEAD_BYTES + tombstone.start.length + tombstone.end.length
+        }
       }
     }
+    this.#headBytes += bytes
+    if (chosen.length > 0) this.#output.announce()
+    for (const tombstone of reversed ? chosen.reverse() : chosen) sink.rangeTombstone(tombstone)
   }
 
   #endPartition(rows: number): void {
     this.#isInPartition = false
     this.#left -= rows === 0 && this.#staticIsLive ? 1 : rows
     if (this.#left <= 0) this.#stopped = true
-    this.#output.finish()
+    this.#examinedBytes += this.#headBytes
+    const isFull = this.#examinedBytes >= this.#maxBytes
+    if (isFull && !this.#stopped && (this.#command as ReadCommand).target.kind === "range") this.#cut(null)
+    else this.#output.finish()
     if (this.#isEnough !== null && this.#isEnough()) this.#stopped = true
   }
 
@@ -207,6 +269,7 @@ export class ReadRun {
 
   #staticRow(key: Uint8Array): boolean {
     const merge = this.#merge
+    this.#headBytes += merge.end - merge.at
     this.#output.announce()
     const isLive = this.#rowIsLive(key)
     if (!(this.#sink as RowSink).row(merge.bytes, merge.at, merge.end, isLive)) this.#stopped = true

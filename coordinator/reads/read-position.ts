@@ -1,0 +1,44 @@
+// Where a page of a read ended, and the command that continues from there.
+//
+// A position inside a partition is a bound between rows, not a row: a page can end behind a range tombstone.
+import { type Bound, compareBounds, sliceEnd, sliceStart } from "../../data/range-tombstones.ts"
+import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
+import type { Token } from "../../data/topology.ts"
+import { Buffer } from "../../runtime/pure.ts"
+
+const NO_BYTES = Buffer.alloc(0)
+const WHOLE_PARTITION: ClusteringSlice = { start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true }
+
+export interface ReadPosition {
+  readonly token: Token
+  readonly key: Buffer
+  /** The partition has been read up to here, in reading order. Null: all of it has. */
+  readonly bound: Bound | null
+}
+
+/** The bound that follows a row in reading order. Null without clustering columns: the row is its whole partition. */
+export function boundAfterRow(clustering: Uint8Array, reversed: boolean): Bound | null {
+  return clustering.length === 0 ? null : { prefix: clustering, side: reversed ? -1 : 1 }
+}
+
+/** Reads the rest of the position's partition, with the limits of `whole`. Null: nothing of it is left. */
+export function restOfPartition(whole: ReadCommand, { token, key, bound }: ReadPosition): ReadCommand | null {
+  if (bound === null) return null
+  const compare = whole.table.compareClustering
+  const slices: ClusteringSlice[] = []
+  for (const slice of whole.slices ?? [WHOLE_PARTITION]) {
+    const startsBefore = compareBounds(sliceStart(slice), bound, compare) < 0
+    const endsAfter = compareBounds(sliceEnd(slice), bound, compare) > 0
+    if (whole.reversed) {
+      if (startsBefore) slices.push(endsAfter ? { ...slice, end: bound.prefix, endInclusive: bound.side > 0 } : slice)
+    } else if (endsAfter) {
+      slices.push(startsBefore ? { ...slice, start: bound.prefix, startInclusive: bound.side < 0 } : slice)
+    }
+  }
+  return slices.length === 0 ? null : { ...whole, target: { kind: "partition", token, key }, slices, after: null }
+}
+
+/** Reads the partitions that follow the position's, with the limits of `whole`. Null: it reads only that one. */
+export function laterPartitions(whole: ReadCommand, { token, key }: ReadPosition): ReadCommand | null {
+  return whole.target.kind === "partition" ? null : { ...whole, after: { token, key, clustering: null } }
+}
