@@ -8,6 +8,7 @@ import { type MetadataState, type Proposer, applyChange } from "../../coordinato
 import { assert } from "../../runtime/pure.ts"
 import type { LogEntry, LogStart } from "../raft/raft-log.ts"
 import type { SavedLog } from "../raft/saved-log.ts"
+import { historyAfter } from "./history.ts"
 
 export interface Proposal {
   readonly by: number
@@ -22,9 +23,10 @@ export interface Proposal {
 export const OUTCOME = { refused: 0, void: -1 } as const
 
 /** REQUIRES: it is the next one. */
-export function applyEntry(state: MetadataState, { index, term, voters, data }: LogEntry<Proposal>): MetadataState {
+export function applyEntry(state: MetadataState, entry: LogEntry<Proposal>): MetadataState {
+  const { index, voters, data } = entry
   assert(index === state.epoch + 1, "entries are applied one after the other")
-  const base = { ...state, term, voters: voters ?? state.voters }
+  const base = { ...state, ...historyAfter(state, entry), epoch: state.epoch, voters: voters ?? state.voters }
   const unchanged = { ...base, epoch: index }
   if (data === null) return unchanged
   const proposer = state.proposers[data.by]

@@ -7,6 +7,7 @@
 // The whole state is a file of its own, written when data have been voided, so that no start does that twice, and when the log has
 // grown. A node that lacks entries which others have no more gets their state. Reads and writes of data never wait for any of this.
 import { type Change, type ClusterMetadata, type Snapshot, StaleSchemaError, type Unsubscribe } from "../../coordinator/cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { schemaPatch } from "../../coordinator/cluster/schema-patch.ts"
 import { type MetadataState, buildSnapshot, voidsData } from "../../coordinator/cluster/snapshot.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
@@ -19,6 +20,7 @@ import type { Maybe } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "./control-message.ts"
 import { EpochWatch } from "./epoch-watch.ts"
+import { type History, haveDiverged, historyAfter, historyOf } from "./history.ts"
 import { MetadataLease } from "./metadata-lease.ts"
 import { type Proposal, applyCommitted, applyEntry, logStart } from "./metadata-entry.ts"
 import { Proposals } from "./proposals.ts"
@@ -31,6 +33,8 @@ import type { RaftMessage, RaftPulse } from "../raft/raft-messages.ts"
 const REFUSED_PAUSE_MS = 1000
 /** An epoch that others have comes by the log, unless the way from the leader is cut. */
 const FETCH_AFTER_MS = 200
+/** For how long a heartbeat with a newer epoch, or a member that is missing at the start, keeps this node from standing for election. */
+const BEHIND_MS = 1500
 const ASK_AGAIN_MS = 300
 const ANSWER_MS = 5000
 const SETTLE_AGAIN_MS = 20
@@ -72,6 +76,9 @@ export class MetadataService implements ClusterMetadata {
   #queue: Promise<unknown> = Promise.resolve()
   #isApplying = false
   #isFetching = false
+  /** The newest epoch that a peer reported above this node's own. */
+  #ahead = { epoch: 0, untilMs: 0 }
+  #startedMs = 0
   #nextRequest = 1
   readonly #questions = new Map<number, (isLed: boolean) => void>()
   readonly #epochs: EpochWatch
@@ -96,6 +103,7 @@ export class MetadataService implements ClusterMetadata {
     this.#proposals = new Proposals({
       self: router.self, run, clock, isLed: (change) => this.#isLed(change.kind === "schemaPatch" || change.kind === "truncate"), handOver: (proposal) => this.#handOver(proposal), silentVoters: (ms) => this.#silentVoters(ms),
     })
+    this.#proposals.applied(this.#state)
     this.#lease = new MetadataLease({
       clock, epoch: () => this.#snapshot.epoch, leader: () => this.leader, isOnly: () => this.#snapshot.nodes.size <= 1,
       isAnybodyUp: () => [...this.#snapshot.nodes.keys()].some((node) => node !== router.self && options.isAlive(node)),
@@ -106,6 +114,7 @@ export class MetadataService implements ClusterMetadata {
 
   /** REQUIRES: the router has started. */
   start(): void {
+    this.#startedMs = this.#options.clock.monotonicMs()
     this.#replica.setMembers([...this.#snapshot.nodes.keys()])
     this.#replica.start()
   }
@@ -135,6 +144,21 @@ export class MetadataService implements ClusterMetadata {
   }
   state(): MetadataState {
     return this.#state
+  }
+
+  /** Up to the last entry that this node knows to be committed, whether it is applied yet or not. */
+  history(): History {
+    const { log, commit } = this.#replica.raft
+    let history = historyOf(this.#state)
+    for (let entry = log.get(history.epoch + 1); entry !== null && entry.index <= commit; entry = log.get(entry.index + 1)) {
+      history = historyAfter(history, entry)
+    }
+    return history
+  }
+
+  /** See recovery/force-recovery.ts. */
+  forceLeadership(): void {
+    this.#replica.forceLeadership()
   }
 
   subscribe(fn: (snapshot: Snapshot, previous: Snapshot) => void): Unsubscribe {
@@ -172,10 +196,10 @@ export class MetadataService implements ClusterMetadata {
     return node === this.#options.router.self ? this.#snapshot.epoch : this.#epochs.of(node)
   }
 
-  outdatedMember(level: number): NodeDescriptor | null {
+  outdatedMember(level: number, except?: ReadonlySet<number>): NodeDescriptor | null {
     const { router, featureLevelOf } = this.#options
     const isOutdated = ({ node, lost, featureLevel = 0 }: NodeDescriptor): boolean =>
-      node !== router.self && lost === undefined && (featureLevelOf(node) ?? featureLevel) < level
+      node !== router.self && lost === undefined && except?.has(node) !== true && (featureLevelOf(node) ?? featureLevel) < level
     return this.#state.nodes.find(isOutdated) ?? null
   }
 
@@ -192,8 +216,11 @@ export class MetadataService implements ClusterMetadata {
   heartbeat(node: number, epoch: Epoch, pulse: RaftPulse): void {
     this.#heardAtMs.set(node, this.#options.clock.monotonicMs())
     this.#lease.heard(epoch)
+    if (epoch > this.#snapshot.epoch) {
+      this.#ahead = { epoch, untilMs: this.#options.clock.monotonicMs() + BEHIND_MS }
+      this.#fetchLater(node, epoch)
+    }
     this.#replica.heartbeat(node, pulse)
-    if (epoch > this.#snapshot.epoch) this.#fetchLater(node, epoch)
     this.#epochs.heard(node, epoch)
   }
   peerChanged(node: number, isUp: boolean): void {
@@ -212,9 +239,15 @@ export class MetadataService implements ClusterMetadata {
   /** Adopts a state that came by another way than the log; resolves when this node's is at least as new, or its disk has refused it. */
   install(state: MetadataState): Promise<void> {
     return this.#enqueue(async () => {
-      if (state.epoch <= this.#state.epoch) return
+      if (state.epoch <= this.#state.epoch || haveDiverged(this.history(), state) || this.#hasOverwritten(state)) return
       if (await this.#apply(state, true)) this.#replica.raft.adopted(logStart(state))
     })
+  }
+
+  /** This leader was elected by restored disks that lack the state's last entry. The two logs are about to diverge. */
+  #hasOverwritten({ epoch, term }: MetadataState): boolean {
+    const { raft } = this.#replica
+    return raft.role === "leader" && term <= raft.term && raft.log.termAt(epoch) !== term
   }
 
   // -- who leads, who votes
@@ -287,6 +320,7 @@ export class MetadataService implements ClusterMetadata {
     const { router, isAlive } = this.#options
     return chooseVoters({
       self: router.self, voters: raft.voters, members: [...this.#snapshot.nodes.values()].filter(({ tokens }) => tokens.length > 0),
+      hasOutdatedMember: this.outdatedMember(FEATURE_LEVEL.operations) !== null,
       goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)), isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= KEPT_ENTRIES,
     })
   }
@@ -326,6 +360,7 @@ export class MetadataService implements ClusterMetadata {
 
   #stepped(): void {
     const { raft } = this.#replica
+    raft.isBehind = this.#mayBeBehind()
     if (raft.canChangeVoters) {
       const voters = this.#nextVoters()
       if (voters !== null) this.#replica.propose(null, voters)
@@ -339,6 +374,14 @@ export class MetadataService implements ClusterMetadata {
         this.#isApplying = false
       }
     })
+  }
+
+  /** After a restore, the node with the newest copy may be the last to start. */
+  #mayBeBehind(): boolean {
+    const { router, clock, isAlive } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (this.#ahead.epoch > this.#replica.raft.commit && nowMs < this.#ahead.untilMs) return true
+    return nowMs < this.#startedMs + BEHIND_MS && this.#state.nodes.some(({ node }) => node !== router.self && !isAlive(node))
   }
 
   async #applyCommitted(): Promise<void> {

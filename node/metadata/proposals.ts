@@ -44,11 +44,13 @@ interface Open {
 export class Proposals {
   readonly #options: ProposalsOptions
   readonly #open = new Map<number, Open>()
+  #run: number
   #next = 1
   #isHandingOver = false
 
   constructor(options: ProposalsOptions) {
     this.#options = options
+    this.#run = options.run
   }
 
   /** Resolves once the change is made and applied here. Rejects with StaleSchemaError or MetadataUnavailableError; then it never will be. */
@@ -64,9 +66,11 @@ export class Proposals {
 
   /** The node has applied a state. */
   applied({ proposers }: MetadataState): void {
-    const { self, run } = this.#options
-    const own = proposers[self]
-    if (own?.run !== run) return
+    const own = proposers[this.#options.self]
+    if (own === undefined) return
+    // A disk that was restored has forgotten starts that the log knows. The log would ignore proposals under their numbers.
+    if (own.run > this.#run || (own.run === this.#run && this.#next === 1)) this.#run = own.run + 1
+    if (own.run !== this.#run) return
     for (const [number, { resolve, reject }] of this.#open) {
       const outcome = own.outcomes[number]
       if (outcome === undefined) continue
@@ -110,12 +114,12 @@ export class Proposals {
   }
 
   #handOver(number: number): void {
-    const { self, run, clock, handOver } = this.#options
+    const { self, clock, handOver } = this.#options
     const [open = number] = this.#open.keys()
     const proposed = this.#open.get(number)
     if (proposed === undefined) return
     const isLate = clock.monotonicMs() - proposed.sinceMs > PATIENCE_MS
-    handOver({ by: self, run, number, open, change: isLate ? null : proposed.change })
+    handOver({ by: self, run: this.#run, number, open, change: isLate ? null : proposed.change })
   }
 
   async #handOverAgain(): Promise<void> {

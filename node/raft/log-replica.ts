@@ -85,6 +85,11 @@ export class LogReplica<Data> {
     this.#step()
   }
 
+  forceLeadership(): void {
+    this.raft.forceLeadership()
+    this.#step()
+  }
+
   /** Whether a majority says so, now. */
   isLeading(): Promise<boolean> {
     if (!this.raft.isReadyLeader || this.#isRefused) return Promise.resolve(false)

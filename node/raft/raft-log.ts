@@ -17,6 +17,10 @@ export interface LogEntry<Data> {
   readonly voters: readonly number[] | null
   /** Null: the entry changes nothing else. */
   readonly data: Data | null
+  /** On a leader's first entry: a random id, never 0 (metadata/history.ts). Older releases leave it out. */
+  readonly timeline?: number
+  /** The leader was not elected: an operator forced a recovery. */
+  readonly isForced?: true
 }
 
 export class RaftLog<Data> {

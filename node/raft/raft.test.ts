@@ -235,7 +235,7 @@ test("nodes that all stood at the same time have a leader soon after", () => {
     const log = { hardState: { term: 0, vote: 0 }, start: { index: 1, term: 0, voters: [1, 2, 3] }, entries: [], commit: 1 }
     const random = new SimulatedRandom(seed)
     let isTied = true
-    const rafts = [1, 2, 3].map((self) => new Raft<Data>({ self, random: Object.assign(Object.create(random) as typeof random, { below: (limit: number) => (isTied ? 0 : random.below(limit)) }), ...log }))
+    const rafts = [1, 2, 3].map((self) => new Raft<Data>({ self, random: Object.assign(Object.create(random) as typeof random, { below: (limit: number) => (isTied ? 0 : random.below(limit)), child: (name: string) => random.child(name) }), ...log }))
     let ticks = 0
     for (; !rafts.some(({ role }) => role === "leader"); ticks++) {
       for (const raft of rafts) raft.tick()

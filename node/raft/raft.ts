@@ -12,7 +12,8 @@
 // Pure: messages, heartbeats and ticks go in; `take` says what to save and to send. Time is counted in ticks, so that a process that
 // was stopped for a while does not take the others for dead.
 //
-// INVARIANT: entries up to `commit` are the same on all nodes, and never change.
+// INVARIANT: entries up to `commit` are the same on all nodes, and never change. Restored disks and forced recoveries
+// can break it; metadata/history.ts detects that.
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type LogEntry, type LogStart, RaftLog } from "./raft-log.ts"
@@ -41,7 +42,10 @@ export interface RaftOptions<Data> {
 export class Raft<Data> {
   readonly self: number
   readonly log: RaftLog<Data>
+  /** A peer may have applied entries that this node lacks. A leader elected now could overwrite them. */
+  isBehind = false
   readonly #random: Random
+  readonly #timelineIds: Random
   readonly #followers: Followers<Data>
   #term: number
   #vote: number
@@ -71,6 +75,7 @@ export class Raft<Data> {
   constructor({ self, random, hardState, start, entries, commit }: RaftOptions<Data>) {
     this.self = self
     this.#random = random
+    this.#timelineIds = random.child("timelines")
     this.log = new RaftLog(start, entries)
     this.#term = Math.max(hardState.term, this.log.lastTerm)
     this.#vote = hardState.term === this.#term ? hardState.vote : 0
@@ -143,7 +148,7 @@ export class Raft<Data> {
     if (this.#role === "leader") {
       // Others may have elected somebody else: this one must not speak for the cluster any more.
       if (!this.#isMajority((node) => node === this.self || this.#tick - this.#followers.heardAt(node) <= ELECTION_TICKS)) this.resign()
-    } else if (this.#tick >= this.#electionAt && this.#mayStand) this.#canvass()
+    } else if (this.#tick >= this.#electionAt && this.#mayStand && !this.isBehind) this.#canvass()
   }
 
   /** Another node is known to be gone, or to be there: nobody need wait for silence to tell. */
@@ -159,6 +164,13 @@ export class Raft<Data> {
   /** Somebody else should lead. */
   resign(): void {
     if (this.#role === "leader") this.#follow(this.#term, 0)
+  }
+
+  /** Makes this node the leader and only voter without an election. Entries that only other nodes have are lost. */
+  forceLeadership(): void {
+    this.#follow(this.#term + 1, 0)
+    this.#vote = this.self
+    this.#lead({ voters: [this.self], isForced: true })
   }
 
   /** The index of the new entry. REQUIRES: this node leads; `canChangeVoters` when it is about them. */
@@ -190,7 +202,9 @@ export class Raft<Data> {
       this.#commitTo(Math.min(index, this.#verified))
     }
     if (this.#role !== "leader") return
-    this.#followers.heartbeat(from, term === this.#term && leader === this.self ? index : null)
+    // A follower that was restored from a newer copy than this leader can claim more entries than there are.
+    const isFollowing = term === this.#term && leader === this.self && index <= this.log.lastIndex
+    this.#followers.heartbeat(from, isFollowing ? index : null)
     this.#advance()
   }
 
@@ -221,11 +235,13 @@ export class Raft<Data> {
 
   /** A metadata state has come from another node, and is durable here: everything up to `start` is committed, whatever the log says. */
   adopted(start: LogStart): void {
-    if (start.index <= this.#commit) return
+    if (start.index <= this.#commit && !this.#conflicts(start)) return
     if (start.term > this.#term) this.#follow(start.term, 0)
     if (this.log.termAt(start.index) !== start.term) {
-      assert(this.#role !== "leader", "a leader has everything that is committed")
+      // Only after disks were restored can a leader lack a committed entry.
+      this.resign()
       this.log.reset(start)
+      this.#verified = 0
       this.#isStartNew = true
       this.#unsavedFrom = start.index + 1
       this.#saved = start.index
@@ -353,7 +369,7 @@ export class Raft<Data> {
     else this.#lead()
   }
 
-  #lead(): void {
+  #lead(first: Pick<LogEntry<Data>, "voters" | "isForced"> = { voters: null }): void {
     this.#role = "leader"
     this.#leader = this.self
     this.#round = 0
@@ -361,7 +377,9 @@ export class Raft<Data> {
     this.#followers.clear()
     this.#followEveryone()
     // Entries of earlier terms are committed along with one of this term only (the paper's figure 8).
-    this.propose(null)
+    const timeline = 1 + this.#timelineIds.below(2 ** 31)
+    this.log.append({ ...first, index: this.log.lastIndex + 1, term: this.#term, data: null, timeline })
+    this.#followers.sendAll()
   }
 
   #follow(term: number, leader: number): void {
@@ -392,6 +410,8 @@ export class Raft<Data> {
       this.#say(from, { kind: "mismatch", term: this.#term, previousIndex, hint: 0 })
       return
     }
+    // The logs have diverged. Appending the leader's later entries would splice two histories together.
+    if ([{ index: previousIndex, term: previousTerm }, ...entries].some((entry) => this.#conflicts(entry))) return
     this.#hearLeader(from)
     // What is committed here the leader has too.
     if (previousIndex > this.#commit && this.log.termAt(previousIndex) !== previousTerm) {
@@ -406,6 +426,12 @@ export class Raft<Data> {
     this.#verified = Math.max(this.#verified, previousIndex + entries.length)
     this.#commitTo(Math.min(commit, this.#verified))
     this.#say(from, { kind: "appended", term, match: this.#verified })
+  }
+
+  /** Whether this node has committed a different entry at the index. That takes a restored disk or a forced recovery. */
+  #conflicts({ index, term }: Pick<LogStart, "index" | "term">): boolean {
+    if (index > this.#commit) return false
+    return index < this.log.start.index ? term > this.log.start.term : this.log.termAt(index) !== term
   }
 
   /** Another leader's entries, which no majority has. */

@@ -23,7 +23,8 @@ export function addRecord<Data>(saved: SavedLog<Data>, { start, hardState, entri
   const from = start ?? saved.start
   const [first] = entries
   const kept = start !== undefined ? [] : first === undefined ? saved.entries : saved.entries.slice(0, first.index - from.index - 1)
-  return { hardState: hardState ?? saved.hardState, start: from, entries: entries.length === 0 ? kept : [...kept, ...entries], commit: Math.max(saved.commit, commit, from.index) }
+  const keptCommit = start === undefined ? saved.commit : 0
+  return { hardState: hardState ?? saved.hardState, start: from, entries: entries.length === 0 ? kept : [...kept, ...entries], commit: Math.max(keptCommit, commit, from.index) }
 }
 
 /**

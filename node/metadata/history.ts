@@ -1,0 +1,75 @@
+// Tells whether two nodes have applied the same metadata log.
+//
+// Raft assumes that a disk never goes back in time. When nodes are restored from copies of different moments, or after
+// a forced recovery, two nodes can hold different entries under the same epoch, and even under the same term. Each
+// leader therefore draws a random timeline id for its first entry, and the metadata state lists where each timeline
+// began. Two logs have diverged if they assign one epoch to different timelines.
+//
+// Older releases neither draw nor record timelines, and the list is bounded, so it can have gaps. A comparison that
+// falls into a gap reports no divergence.
+import type { Epoch } from "../../data/schema.ts"
+import type { LogEntry } from "../raft/raft-log.ts"
+
+const MAX_TIMELINES = 128
+
+/** The entries of one leader. The property names are part of the metadata state's format. */
+export interface Timeline {
+  readonly id: number
+  readonly term: number
+  /** Of its first entry. */
+  readonly epoch: Epoch
+  /** Of the entry before that. */
+  readonly previousTerm: number
+}
+
+/** A log up to `epoch`, whose last entry has `term`. */
+export interface History {
+  readonly epoch: Epoch
+  readonly term: number
+  /** Ascending by epoch. */
+  readonly timelines?: readonly Timeline[]
+  /** The number of forced recoveries. Of two diverged logs, the one with more of them wins. */
+  readonly recoveries?: number
+}
+
+/** The last entry of a history, small enough for every heartbeat. */
+export interface HistoryEnd {
+  readonly epoch: Epoch
+  readonly term: number
+  /** 0: unknown. */
+  readonly timeline: number
+}
+
+/** The history after one more entry. */
+export function historyAfter(history: History, entry: LogEntry<unknown>): History {
+  const { index: epoch, term, timeline: id, isForced } = entry
+  if (id === undefined) return { ...historyOf(history), epoch, term }
+  const timelines = [...(history.timelines ?? []), { id, term, epoch, previousTerm: history.term }]
+  const recoveries = (history.recoveries ?? 0) + (isForced === true ? 1 : 0)
+  return { epoch, term, timelines: timelines.slice(-MAX_TIMELINES), recoveries }
+}
+
+/** Without the rest of a metadata state. */
+export function historyOf({ epoch, term, timelines = [], recoveries = 0 }: History): History {
+  return { epoch, term, timelines, recoveries }
+}
+
+export function endOf({ epoch, term, timelines }: History): HistoryEnd {
+  const last = timelines?.at(-1)
+  return { epoch, term, timeline: last?.term === term ? last.id : 0 }
+}
+
+/** Whether the entry is certainly not part of the history. False for an entry beyond the history's end. */
+export function contradicts(history: History, { epoch, term, timeline }: HistoryEnd): boolean {
+  if (epoch > history.epoch) return false
+  if (epoch === history.epoch && term !== history.term) return true
+  const timelines = history.timelines ?? []
+  const index = timelines.findLastIndex((one) => one.epoch <= epoch)
+  const current = timelines[index]
+  if (term < (current?.term ?? 0) || term > (timelines[index + 1]?.previousTerm ?? history.term)) return true
+  return timeline !== 0 && current?.term === term && current.id !== timeline
+}
+
+export function haveDiverged(one: History, other: History): boolean {
+  return contradicts(one, endOf(other)) || contradicts(other, endOf(one))
+}
