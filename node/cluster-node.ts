@@ -29,46 +29,74 @@ import { type NodeParts, wireNode } from "./wire-node.ts"
 
 const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 
+/** One life of the node, from its start to its stop. A node that replaces itself has two in one process. */
+interface Running {
+  readonly parts: NodeParts
+  readonly admin: Server
+  readonly delay: EventLoopDelay
+}
+
 export class ClusterNode {
-  readonly #parts: NodeParts
-  readonly #admin: Server
-  readonly #delay: EventLoopDelay
+  readonly #config: NodeConfig
+  readonly #log: Log
+  readonly #faults: FaultSwitch | null
+  #running: Running | null = null
   #stopping: Promise<void> | null = null
 
-  private constructor(parts: NodeParts, admin: Server, delay: EventLoopDelay) {
-    this.#parts = parts
-    this.#admin = admin
-    this.#delay = delay
+  private constructor(config: NodeConfig, log: Log) {
+    this.#config = config
+    this.#log = log
+    this.#faults = config.testing ? new FaultSwitch() : null
+    if (config.faults !== undefined) this.#faults?.set(config.faults)
   }
 
   /** Resolves once clients are served. Throws when the data directory, an address or the cluster does not fit. */
   static async start(config: NodeConfig, log: Log): Promise<ClusterNode> {
-    const faults = config.testing ? new FaultSwitch() : null
-    if (config.faults !== undefined) faults?.set(config.faults)
-    const ports = realPorts(config, faults, log)
-    const parts = await wireNode(ports, config, log, NODE_EVENTS)
-    const delay = new EventLoopDelay(ports.clock)
-    const admin = await startAdmin(parts, faults, delay)
-    const node = new ClusterNode(parts, admin, delay)
-    try {
-      await startNode(parts)
-      return node
-    } catch (error) {
-      if (!(error instanceof SupersededError)) throw error
-      log.warn(error.message)
-      await node.stop()
-      admin.closeAllConnections()
-      return ClusterNode.start(config, log)
-    }
+    const node = new ClusterNode(config, log)
+    await node.#run()
+    return node
   }
 
   /** Drains: answers what is in flight, then closes. Safe to call twice. */
   stop(): Promise<void> {
-    this.#stopping ??= stopNode(this.#parts).then(() => {
-      this.#delay.stop()
-      this.#admin.close()
+    return (this.#stopping ??= this.#end())
+  }
+
+  async #run(): Promise<void> {
+    const ports: NodePorts = { ...realPorts(this.#config, this.#faults, this.#log), restart: () => this.#restartLater() }
+    const parts = await wireNode(ports, this.#config, this.#log, NODE_EVENTS)
+    const delay = new EventLoopDelay(ports.clock)
+    this.#running = { parts, admin: await startAdmin(parts, this.#faults, delay), delay }
+    try {
+      await startNode(parts)
+    } catch (error) {
+      if (!(error instanceof SupersededError)) throw error
+      this.#log.warn(error.message)
+      await this.#restart()
+    }
+  }
+
+  async #restart(): Promise<void> {
+    const admin = this.#running?.admin
+    await this.#end()
+    admin?.closeAllConnections()
+    if (this.#stopping === null) await this.#run()
+  }
+
+  #restartLater(): void {
+    this.#restart().catch((error: unknown) => {
+      this.#log.error(`Exception encountered during startup: ${(error as Error).message}`)
+      process.exit(1)
     })
-    return this.#stopping
+  }
+
+  async #end(): Promise<void> {
+    const running = this.#running
+    if (running === null) return
+    this.#running = null
+    await stopNode(running.parts)
+    running.delay.stop()
+    running.admin.close()
   }
 }
 
@@ -131,6 +159,7 @@ function startAdmin(parts: NodeParts, faults: FaultSwitch | null, { histogram: e
     metrics: () => nodeMetrics({
       system: parts.system, errors: parts.protocol.errors, connections: parts.protocol.connectionCount, eventLoopDelay, unexpectedExceptions: parts.bugs.count,
       pendingHintBytes: pendingHintBytes(parts), phi: (node) => parts.heartbeats.phi(node),
+      skewMs: (node) => parts.clockSkew.skewMs(node), absentSeconds: (node) => parts.absences.secondsOf(node),
     }),
   }, log)
 }
@@ -144,7 +173,8 @@ function health(parts: NodeParts): Record<string, unknown> {
   const nodes = [...snapshot.nodes.keys()]
   return {
     ready: parts.isReady,
-    stoppedBy: parts.failures.stoppedBy,
+    stoppedBy: parts.failures.stoppedBy ?? parts.admission.refusal?.reason ?? null,
+    canStore: parts.storeHealth.canStore,
     node: parts.self,
     hostId: parts.identity.hostId,
     clusterName: snapshot.clusterName,

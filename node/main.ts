@@ -8,6 +8,7 @@ import { type GuardrailSettings, parseGuardrail } from "../coordinator/guardrail
 import { MAX_ACTIVITY } from "../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./address-option.ts"
+import { directoryPath } from "./path-option.ts"
 import { integer } from "./integer-option.ts"
 import { DEFAULTS, type NodeConfig } from "./settings/config.ts"
 import { ownVersion } from "./own-version.ts"
@@ -41,7 +42,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   program
     .command("watch")
     .description("show a local cluster that runs in another terminal, live")
-    .option("--data <directory>", "where the cluster keeps its data", ".belvedere")
+    .option("--data <directory>", "where the cluster keeps its data", directoryPath, ".belvedere")
     .option("--once", "show it once and end", false)
     .action(async (options: { data: string; once: boolean }) => {
       await (await import("./local/watch-command.ts")).runWatch(options.data, options.once)
@@ -105,7 +106,7 @@ function addStart(program: Command): void {
     .option("--nodes <count>", "how many nodes", integer(1, 100), 3)
     .option("--data-centers <count>", "nodes take turns among datacenter1, datacenter2 …", integer(1, 100))
     .option("--racks <count>", "the nodes of a data centre take turns among rack1, rack2 …", integer(1, 100))
-    .option("--data <directory>", "where the nodes keep their data", ".belvedere")
+    .option("--data <directory>", "where the nodes keep their data", directoryPath, ".belvedere")
     .option("--empty", "without the data set", false)
     .option("--json", "print one JSON object when the cluster is ready, and nothing else", false)
     .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
@@ -125,7 +126,7 @@ function addNode(program: Command): void {
     .description("run one node in the foreground")
     .option("--config <file>", "a cassandra.yaml; options given here win over it")
     .addOption(new Option("--ignored-settings <names>").hideHelp())
-    .option("--data <directory>", "where the node keeps its data", ".belvedere/node1")
+    .option("--data <directory>", "where the node keeps its data", directoryPath, ".belvedere/node1")
     .option("--nodes <count>", "so many nodes, one for each core: in node1, node2 ... of the directory, on ports that count up", integer(1, 100), 1)
     .option("--addresses <list>", "with --nodes: an address for each, and the same client and internode ports", (text) => text.split(",").map(ip))
     .option("--broadcast-native-address <address>", "where clients are told to find the client port, if it is mapped", ip)
@@ -141,6 +142,7 @@ function addNode(program: Command): void {
     .option("--begin", "begin a new cluster at once if the data directory is empty")
     .addOption(new Option("--node-number <number>", "the number that the node asks for when it joins").argParser(integer(1, 65535)).hideHelp())
     .option("--replace <node>", "address or host id of a dead node whose place this one takes, if the data directory is empty")
+    .addOption(new Option("--on-stale-data <action>", "if the cluster refuses the data directory: stream the data again, or serve from it").choices(["replace", "keep"]))
     .option("--cluster-name <name>", "nodes of another name are refused", DEFAULTS.clusterName)
     .option("--release-version <version>", "the release of Cassandra that clients are told", releaseVersion, DEFAULTS.releaseVersion)
     .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
@@ -184,6 +186,7 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly seeds?: string
   readonly begin?: boolean
   readonly replace?: string
+  readonly onStaleData?: NodeConfig["onStaleData"]
   readonly nodeNumber?: number
   readonly clusterName: string
   readonly releaseVersion: string
@@ -240,6 +243,7 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     begin: options.begin === true,
     ...(options.replace === undefined ? {} : { replace: options.replace }),
     ...(options.nodeNumber === undefined ? {} : { wishedNumber: options.nodeNumber }),
+    onStaleData: options.onStaleData,
     dataCenter: options.dataCenter,
     rack: options.rack,
     tokensPerNode: options.tokens,

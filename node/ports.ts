@@ -34,6 +34,8 @@ export interface NodePorts {
   openStore(parts: StoreParts): Promise<NodeStore>
   /** On nodes that are started for testing: what stands between clients and the statements, and may answer in their place. */
   faultyHandler?(parts: Omit<ReplyFaultsParts, "claim">): RequestHandler
+  /** Stops the node and starts it again on the same data directory. Absent: it stays fenced until it is restarted. */
+  restart?(): void
   /** Ends the process at once. */
   exit(code: number): void
 }

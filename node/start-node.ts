@@ -6,11 +6,11 @@ import { MetadataUnavailableError, type Snapshot } from "../coordinator/cluster/
 import { isLost } from "../coordinator/cluster/moves.ts"
 import { schemaEvents, topologyEvents } from "./members/events.ts"
 import { answerJoins, askToJoin } from "./members/join.ts"
-import { type NotBack, whyNotBack } from "./members/member-question.ts"
+import { LEFT } from "./members/admission.ts"
 import { stateOf } from "./admin/member-operations.ts"
-import { supersede, whyIrreplaceable } from "./members/self-replacement.ts"
-import { JoinRefusedError, describeSelf, isOwnAddress } from "./members/membership.ts"
+import { JoinRefusedError, describeSelf } from "./members/membership.ts"
 import { OPEN } from "./settings/security-settings.ts"
+import { StaleDataWatch, othersOf } from "./stale-data.ts"
 import type { NodeEvents, NodeParts } from "./wire-node.ts"
 
 const PEERS_WAIT_MS = 2000
@@ -19,27 +19,24 @@ const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REFUSAL_WAIT_MS = 100
 
-const NOT_BACK: Readonly<Record<NotBack["why"], string>> = {
-  left: "This node has left the cluster, and does not come back with what it had. Remove its data directory to let it join anew",
-  old: "The data directory is an old copy: the others have heard of newer writes to it, which are missing",
-  away: "The node has been away for so long that it may have rows whose deletion the others have purged",
-}
-
 export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 
 /** Resolves once clients are served. */
 export async function startNode(parts: NodeParts): Promise<void> {
-  const { ports, config, log, metadata, router, heartbeats, views, hints, coordinator, mover, scrubber } = parts
+  const { ports, log, metadata, router, heartbeats, views, hints, coordinator, mover, scrubber } = parts
   metadata.subscribe((snapshot, before) => snapshotChanged(parts, snapshot, before))
   setPeers(parts, metadata.current())
-  const returning = { hostId: parts.identity.hostId, epoch: metadata.current().epoch, age: parts.diskAge.own }
-  const refusal = whyNotBack(parts.network, returning, othersOf(parts), config.listenPort)
-  // Others read here as soon as they hear of this node. Whoever answers does so at once; those that are down are not waited for.
-  await refuse(parts, await Promise.race([refusal, ports.clock.sleep(REFUSAL_WAIT_MS).then(() => null)]))
+  const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
+  parts.staleDataWatch = watch
+  const asking = watch.askAll()
+  // Peers of older releases do not check this node, and read here as soon as they hear of it. Peers that are up answer at once.
+  await Promise.race([asking, ports.clock.sleep(REFUSAL_WAIT_MS)])
+  if (parts.admission.refusal?.remedy !== "wait") await watch.untilAdmitted()
   router.start()
   metadata.start()
   answerJoins(parts)
   heartbeats.start()
+  watch.start()
   views.start()
   hints.start(coordinator.deliverHint)
   mover.start()
@@ -48,16 +45,19 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.viewJobs.start()
   parts.viewPressure.start()
   parts.repairSchedule?.start()
-  const refused = Promise.race([ports.clock.sleep(PEERS_WAIT_MS).then(() => null), refusal])
+  const asked = Promise.race([asking, ports.clock.sleep(PEERS_WAIT_MS)])
   const announcing = announceAddresses(parts)
   announcing.catch((error: unknown) => log.error(`The cluster does not know this node's new addresses: ${String(error)}`))
   await Promise.all([Promise.race([announcing, ports.clock.sleep(PEERS_WAIT_MS)]), untilPeersSeen(parts)])
-  await refuse(parts, await refused)
+  await asked
+  await watch.untilAdmitted()
   parts.diskAge.start(() => parts.store.lastPosition())
-  await untilOwner(parts)
+  await untilOwner(parts, watch)
   if (parts.logins !== null) await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
+  await watch.untilAdmitted()
   await openBinary(parts)
   parts.isReady = true
+  watch.serving()
   log.info("Startup complete")
 }
 
@@ -95,26 +95,12 @@ export function isLoopback(address: string): boolean {
   return address.startsWith("127.") || address === "::1" || address === "localhost"
 }
 
-/** Rejects with JoinRefusedError or SupersededError. */
-async function refuse(parts: NodeParts, verdict: NotBack | null): Promise<void> {
-  if (verdict === null) return
-  const { ports, config, identity: { hostId }, metadata, self, log } = parts
-  const reason = NOT_BACK[verdict.why]
-  if (verdict.why === "left") throw new JoinRefusedError(reason)
-  const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self) ?? (verdict.areOthersUp ? null : "other nodes are down")
-  if (obstacle === null) return supersede(ports.disk, config.dataDirectory, { hostId, seeds: [...othersOf(parts)] }, reason)
-  // It has all that it ever acknowledged, and may be needed: rows that come back are the lesser harm.
-  if (verdict.why === "away") return log.warn(`${reason}. It keeps its data all the same, since ${obstacle}`)
-  throw new JoinRefusedError(`${reason}. The node does not replace itself, since ${obstacle}. `
-    + "Remove the directory and start it with --replace and its own address; or stop all nodes and start them together, to go on with this copy")
-}
-
 /** Whoever joins a cluster that holds data serves clients once it has its part of them. */
-async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts): Promise<void> {
+async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, watch: StaleDataWatch): Promise<void> {
   const isJoining = (): boolean => metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
   if (isJoining()) log.info("JOINING: waiting for the data that this node is to own")
-  while (isJoining()) await clock.sleep(20)
-  if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(NOT_BACK.left)
+  while (isJoining()) await clock.sleep(20).then(() => watch.untilAdmitted())
+  if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(LEFT)
 }
 
 function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot): void {
@@ -167,12 +153,6 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
     }
     await ports.clock.sleep(ANNOUNCE_RETRY_MS)
   }
-}
-
-/** Where somebody of the cluster may be, by what this node knows. */
-function othersOf({ config, metadata, network }: NodeParts): Set<string> {
-  const peers = [...metadata.current().nodes.keys()].map((node) => network.peerAddress(node)).filter((peer) => peer !== null)
-  return new Set([...config.seeds, ...peers.map(({ address, port }) => `${address}:${port}`)].filter((target) => !isOwnAddress(config, target)))
 }
 
 /** A node that was down is up at once for those that stayed up, but it must hear from them before it coordinates for clients. */
@@ -241,6 +221,7 @@ export async function stopNode(parts: NodeParts): Promise<void> {
   await parts.protocol.drain()
   await ports.listener.stop()
   parts.ticker.stop()
+  parts.staleDataWatch?.stop()
   parts.mover.stop()
   parts.scrubber.stop()
   parts.dirtyWork.stop()

@@ -6,6 +6,7 @@
 // 4. Coordinator, views and protocol are built on it.
 //
 // Nothing runs yet when `wireNode` has resolved: start-node.ts starts it.
+import { CLOCK_ERROR_SECONDS } from "../coordinator/repair/digest-exchange.ts"
 import { PurgeGuard } from "../coordinator/repair/purge-guard.ts"
 import { BacklogPace, type Pace } from "../coordinator/requests/backlog-pace.ts"
 import { OPERATION } from "../coordinator/requests/request-latencies.ts"
@@ -23,6 +24,7 @@ import { StorageGuardrails } from "../coordinator/guardrails/storage-guardrails.
 import { Hints } from "../coordinator/hints/hints.ts"
 import { Mover } from "../coordinator/moves/mover.ts"
 import { NodeCoordinator } from "../coordinator/node-coordinator.ts"
+import { scheduledTables } from "../coordinator/repair/repair-schedule.ts"
 import { RepairRecords } from "../coordinator/repair/repair-records.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
 import { MessageRouter } from "../coordinator/requests/messages.ts"
@@ -49,11 +51,8 @@ import { ChangeLog } from "./cdc/change-log.ts"
 import { DEFAULTS, type NodeConfig, settingRows } from "./settings/config.ts"
 import { EXIT_CODE, FailurePolicy } from "./failure-policy.ts"
 import { findMembership } from "./members/find-cluster.ts"
-import { DiskAge } from "./members/disk-age.ts"
-import { Heartbeats } from "./members/heartbeats.ts"
 import { type Identity, openIdentity } from "./members/identity.ts"
 import type { Log } from "./log.ts"
-import { Absences } from "./members/absences.ts"
 import { putSupersededAside } from "./members/self-replacement.ts"
 import { Logins } from "./security/logins.ts"
 import { rateLimited } from "./security/rate-limit.ts"
@@ -72,6 +71,7 @@ import { createVirtualTables } from "./system-tables/create-virtual-tables.ts"
 import { systemKeyspaces } from "./system-tables/system-keyspaces.ts"
 import type { NodeActivity, SystemSource } from "./system-tables/system-source.ts"
 import { Ticker } from "./ticker.ts"
+import { type MemberParts, wireMembers } from "./wire-members.ts"
 import { type RepairingParts, wireRepairs } from "./wire-repairs.ts"
 
 /** How often averages of figures move on. */
@@ -92,15 +92,12 @@ interface Base {
 }
 
 /** The cluster as this node knows it. */
-interface ClusterParts {
+interface ClusterParts extends MemberParts {
   readonly self: number
   readonly router: MessageRouter
   readonly metadata: MetadataService
   readonly voided: VoidedTables
   readonly waiting: WaitingRequests
-  readonly heartbeats: Heartbeats
-  readonly diskAge: DiskAge
-  readonly absences: Absences
 }
 
 interface StorageParts {
@@ -144,6 +141,8 @@ export type Timeouts = { -readonly [K in keyof CoordinatorTimeouts]: Coordinator
 
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
+  /** Set by startNode. */
+  staleDataWatch?: { stop(): void }
   /** Clients are served, unless an operator has closed their port. */
   isReady: boolean
   isBinaryOpen: boolean
@@ -166,7 +165,7 @@ export async function wireNode(ports: NodePorts, given: NodeConfig, log: Log, ev
   await makeDurableDirectory(disk, given.dataDirectory)
   const lock = disk.lock(`${given.dataDirectory}/node.lock`)
   const config = await putSupersededAside(disk, given)
-  const identity = await openIdentity(disk, config.dataDirectory, config.clusterName, random)
+  const identity = await openIdentity(disk, config.dataDirectory, config.clusterName, random, config.onStaleData === "keep")
   const saved = readMembership(disk, config.dataDirectory)
   const network = await ports.openNetwork(identity, { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" })
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
@@ -191,7 +190,10 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   const { executor } = requests
   const ticker = new Ticker(ports.clock, TICK_MS, (seconds) => {
     const { schema, nodes } = cluster.metadata.current()
-    cluster.absences.tick(seconds, [...nodes.keys()].filter((node) => !cluster.heartbeats.isAlive(node)))
+    cluster.attendance.tick(seconds)
+    cluster.clockSkew.report()
+    void cluster.peerAges.save((node) => nodes.has(node))
+    void cluster.storeHealth.tick(storage.store)
     const isKnown = (table: TableId): boolean => schema.tableById(table) !== null
     cluster.heartbeats.ownLoad = loadBytes(cluster.metadata, storage.store)
     measureDisk(wired())
@@ -213,34 +215,24 @@ function wireCluster(base: Base, { self, state, unfinished }: Membership, failur
   const save = (next: MetadataState): Promise<void> => writeMembership(disk, config.dataDirectory, { self, state: next })
   const metadata: MetadataService = new MetadataService({
     state, ...(unfinished === undefined ? {} : { unfinished }), log: LogFile.open<Proposal>(disk, config.dataDirectory, logStart(unfinished ?? state)), run: identity.incarnation,
-    router, clock, random, system: systemKeyspaces(), isAlive: (node) => heartbeats.isAlive(node), failed: failures.metadataFailed, save,
-    featureLevelOf: (node) => heartbeats.featureLevelOf(node),
+    router, clock, random, system: systemKeyspaces(), isAlive: (node) => members.heartbeats.isAlive(node), failed: failures.metadataFailed, save,
+    featureLevelOf: (node) => members.featureLevelOf(node),
     voidData: async (next, snapshot, previous) => {
       const { store } = wired()
       if (config.autoSnapshot && store.operations !== undefined) await takeAutoSnapshots(store.operations, metadata.state(), next, clock.nowMicros(), log)
       await truncateFirst(store, voided, snapshot, previous, () => save(next))
     },
   })
-  const diskAge = new DiskAge(stateFile(disk, config.dataDirectory, "age"), clock)
-  const heartbeats: Heartbeats = new Heartbeats(router, clock, () => [...metadata.current().nodes.keys()].filter((node) => node !== self), {
-    up: (node) => {
-      metadata.peerChanged(node, true)
-      events.peerChanged(wired(), node, "UP")
-    },
-    down: (node) => {
-      metadata.peerChanged(node, false)
-      events.peerChanged(wired(), node, "DOWN")
-    },
-    heard: (node, epoch, pulse) => metadata.heartbeat(node, epoch, pulse),
-    age: () => diskAge.own,
-    aged: (node, age) => diskAge.heard(node, age),
-    pulse: () => metadata.pulse,
-    hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
+  const members = wireMembers({
+    ...base, self, router, metadata, peerChanged: (node, change) => events.peerChanged(wired(), node, change),
+    storesAgain: (node) => wired().purgeGuard?.nodeUp(node), hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
+    isRepairedSince: (seconds) => scheduledTables(metadata.current()).every(({ id }) => wired().repairRecords.knownBefore(id) + CLOCK_ERROR_SECONDS >= seconds),
   })
-  return { self, router, metadata, voided, waiting, heartbeats, diskAge, absences: new Absences(stateFile(disk, config.dataDirectory, "absences")) }
+  return { ...members, self, router, metadata, voided, waiting }
 }
 
-async function wireStorage(base: Base, { self, router, metadata, voided, waiting, heartbeats }: ClusterParts, failures: FailurePolicy, pace: Pace): Promise<StorageParts> {
+async function wireStorage(base: Base, cluster: ClusterParts, failures: FailurePolicy, pace: Pace): Promise<StorageParts> {
+  const { self, router, metadata, voided, waiting, heartbeats, storeHealth } = cluster
   const { ports, config, log, identity, bugs } = base
   const { clock, disk, jobs } = ports
   const views: ViewManager = new ViewManager({
@@ -250,8 +242,9 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
     ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
   })
   const repairRecords = new RepairRecords({ self, router, metadata, clock, ...repairsFile(disk, config.dataDirectory, log) })
-  const purgeGuard = config.autoRepair === false ? null : new PurgeGuard({ metadata, liveness: heartbeats, clock, records: repairRecords })
+  const purgeGuard = config.autoRepair === false ? null : new PurgeGuard({ metadata, liveness: { isAlive: cluster.isPresent }, clock, records: repairRecords })
   const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)
+  let isOpen = false
   const store: NodeStore = await ports.openStore({
     disk, clock, jobs, directory: `${config.dataDirectory}/data`, hostId: identity.hostId, clusterName: config.clusterName,
     options: {
@@ -264,11 +257,17 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
       refreshedAt: (view) => refreshedAt(metadata.current(), view),
       writesSlowed: ({ keyspace, name }, behind) => log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
       largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
-      purgeableBefore: (table) => purgeGuard?.purgeableBefore(table) ?? Infinity,
+      purgeableBefore: (table) => Math.min(purgeGuard?.purgeableBefore(table) ?? Infinity, purgeableByClocks(base, cluster, table)),
       compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
-      failed: failures.backgroundFailed, logFailed: failures.logFailed, diskFailed: failures.diskFailed,
+      failed: failures.backgroundFailed, diskFailed: failures.diskFailed,
+      logFailed: (error) => {
+        // Damage that a start ignores is reported before the store is open.
+        if (isOpen) storeHealth.refused(store.lastPosition())
+        failures.logFailed(error)
+      },
     },
   })
+  isOpen = true
   // Before anybody else follows the metadata: later subscribers find the tables changed.
   followSchema(metadata, store, voided)
   const local: TimedStore = new TimedStore(store, clock, router.tracing, (id) => metadata.current().schema.tableById(id))
@@ -279,6 +278,14 @@ async function wireStorage(base: Base, { self, router, metadata, voided, waiting
   })
   const changes = new ChangeLog({ disk, clock, metadata, log, dataDirectory: config.dataDirectory, settings: config.storage })
   return { failures, store, changes, local, views, hints, pace, guardrails, repairRecords, purgeGuard }
+}
+
+/** A clock that is ahead must not shorten gc_grace_seconds: the grace is counted by the slowest clock of the cluster. */
+function purgeableByClocks({ ports: { clock } }: Base, { metadata, purgeLagSeconds }: ClusterParts, id: TableId): number {
+  const lagSeconds = purgeLagSeconds()
+  const table = metadata.current().schema.tableById(id)
+  if (lagSeconds === 0 || table === null) return Infinity
+  return Math.max(0, Math.floor(clock.nowMicros() / 1e6) - lagSeconds - table.options.gcGraceSeconds)
 }
 
 function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {

@@ -39,7 +39,7 @@ export const VERB = {
   paxosPrepare: 10, paxosPromise: 11, paxosPropose: 12, paxosAccept: 13, paxosFailed: 14,
   counterWrite: 15, counterAck: 16, counterFailed: 17, traced: 20, traceReport: 21, repairDigest: 26, repairDigestAnswer: 27, repaired: 28,
   view: 32, viewAck: 33, buildDigest: 34, buildDigestAnswer: 35, scrub: 40, scrubAnswer: 41,
-  heartbeat: 64, metadata: 65,
+  heartbeat: 64, metadata: 65, hello: 66, clock: 67,
 } as const
 
 /** The requests that can be traced, by the names that traces have for them: Cassandra's, where it has such. Who gets one ends its `trace`. */
@@ -66,9 +66,15 @@ export interface Message {
 
 export type MessageHandler = (message: Message) => void
 
+/** Decides whether a peer's message is handled now. It may copy a message that it rejects, and `deliver` it later. */
+export type MessageGate = (from: NodeId, bytes: Buffer) => boolean
+
 /** Dispatches what the network brings, and sends. One per node. */
 export class MessageRouter {
   readonly tracing = new CurrentTrace()
+  gate: MessageGate = () => true
+  /** The cluster has refused this node's data: only `hello` is sent and received. */
+  isFenced = false
   readonly #network: Network
   readonly #handlers: (MessageHandler | null)[] = new Array<MessageHandler | null>(256).fill(null)
   readonly #out = new ByteWriter(4096)
@@ -93,11 +99,16 @@ export class MessageRouter {
 
   start(): void {
     this.#network.start({
-      message: (from, _lane, bytes) => this.#receive(from, bytes),
+      message: (from, _lane, bytes) => this.deliver(from, bytes),
       link: (peer, up) => {
         for (const listener of this.#linkListeners) listener(peer, up)
       },
     })
+  }
+
+  /** Handles a peer's message, if the gate lets it pass. */
+  deliver(from: NodeId, bytes: Buffer): void {
+    if (bytes[0] === VERB.hello || (!this.isFenced && this.gate(from, bytes))) this.#receive(from, bytes)
   }
 
   handle(verb: number, handler: MessageHandler): void {
@@ -151,6 +162,7 @@ export class MessageRouter {
   /** Sends what `begin` started. False: dropped, the peer is over its bound or has no link. */
   send(to: NodeId, lane: Lane = LANE.data): boolean {
     const bytes = this.#out.view()
+    if (this.isFenced && bytes[0] !== VERB.hello) return false
     const isSent = this.#network.send(to, lane, bytes, this.#patienceMs)
     if (this.#trace !== null && isSent) this.#trace.asked(to, REQUEST_NAMES[this.#verb] as string, bytes.length)
     return isSent

@@ -1,5 +1,5 @@
-// For how long each other node has been down while this one ran. Time in which the whole cluster was off does not count: nothing
-// was deleted then. It is saved now and then, so that it outlives restarts of this node.
+// For how long each other node has been absent since it was last repaired: down, or unable to store writes.
+// attendance.ts decides which time counts. The counts are saved now and then, so that they outlive restarts.
 import { kindOfError } from "../../runtime/bugs.ts"
 
 const SAVE_EVERY_SECONDS = 600
@@ -9,33 +9,59 @@ export interface AbsencesFile {
   write(value: unknown): Promise<void>
 }
 
-type SecondsByNode = Readonly<Record<number, number>>
+interface Absence {
+  seconds: number
+  /** The part of `seconds` since the node was last present. */
+  latestSeconds: number
+}
 
 export class Absences {
   readonly #file: AbsencesFile
-  #seconds: SecondsByNode
+  readonly #absences = new Map<number, Absence>()
   #savedText: string
   #isSaving = false
 
   constructor(file: AbsencesFile) {
     this.#file = file
-    this.#seconds = (file.read() ?? {}) as SecondsByNode
-    this.#savedText = JSON.stringify(this.#seconds)
+    const saved = (file.read() ?? {}) as Readonly<Record<string, number>>
+    for (const [node, seconds] of Object.entries(saved)) this.#absences.set(Number(node), { seconds, latestSeconds: 0 })
+    this.#savedText = JSON.stringify(saved)
+  }
+
+  /** Those with a count. */
+  get nodes(): number[] {
+    return [...this.#absences.keys()]
   }
 
   secondsOf(node: number): number {
-    return this.#seconds[node] ?? 0
+    return this.#absences.get(node)?.seconds ?? 0
   }
 
-  /** So many seconds have passed, and these nodes are down. */
-  tick(seconds: number, down: readonly number[]): void {
-    this.#seconds = Object.fromEntries(down.map((node) => [node, this.secondsOf(node) + seconds]))
-    const rounded = down.map((node) => [node, Math.floor(this.secondsOf(node) / SAVE_EVERY_SECONDS) * SAVE_EVERY_SECONDS] as const)
+  /** These nodes were absent for so many more seconds. */
+  tick(seconds: number, absent: readonly number[]): void {
+    for (const node of absent) {
+      const known = this.#absences.get(node) ?? { seconds: 0, latestSeconds: 0 }
+      this.#absences.set(node, { seconds: known.seconds + seconds, latestSeconds: known.latestSeconds + seconds })
+    }
+    const rounded = this.nodes.sort((a, b) => a - b)
+      .map((node) => [node, Math.floor(this.secondsOf(node) / SAVE_EVERY_SECONDS) * SAVE_EVERY_SECONDS] as const)
     const saved = Object.fromEntries(rounded.filter(([, away]) => away > 0))
     if (!this.#isSaving && JSON.stringify(saved) !== this.#savedText) void this.#save(saved)
   }
 
-  async #save(saved: SecondsByNode): Promise<void> {
+  /** The node is back, and was in service for the last `servedSeconds`: only the link to this node was down then. */
+  excuse(node: number, servedSeconds: number): void {
+    const absence = this.#absences.get(node)
+    if (absence === undefined) return
+    absence.seconds -= Math.min(servedSeconds, absence.latestSeconds)
+    absence.latestSeconds = 0
+  }
+
+  forget(node: number): void {
+    this.#absences.delete(node)
+  }
+
+  async #save(saved: Readonly<Record<string, number>>): Promise<void> {
     this.#isSaving = true
     try {
       await this.#file.write(saved)

@@ -1,40 +1,60 @@
-// Whether this node's disk is the one that it had last, or an older copy of it: that would serve old data, and forget what it has promised.
+// Tells a node's disk from an older copy of it. A copy would serve old data and forget its votes and Paxos promises.
 //
-//   1. The disk has an age: a number in a file, which rises with each start that serves, and every MARK_MS in which something was written to the log.
-//   2. Heartbeats tell the age once it is durable, and the others remember the highest.
-//   3. A node that starts asks them. One whose disk is younger than what they remember does not serve from it (members/self-replacement.ts).
+// 1. The disk has an age: a number in a file, which rises with each start that serves, and every MARK_MS in which the
+//    commit log was written.
+// 2. Each start is a run with a random id. The disk lists its latest runs and the age at which each began.
+// 3. Heartbeats carry run and age once both are durable, and peers remember them (peer-ages.ts).
+// 4. The disk is an old copy if the run after the remembered one began at a lower age than the remembered age. The
+//    comparison stays true however long the copy runs out of reach of that peer.
 //
-// What is bad about it: a copy taken less than MARK_MS before the node ended passes for the disk itself, as after a loss of power. And what
-// the others remember is in memory: when all of them have been started anew, nobody knows.
+// Drawback: a copy taken less than MARK_MS before the node stopped passes for the disk itself, as after a power loss.
 import type { LogPosition } from "../../data/local-store.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 
 /** As much as a loss of power may take back (commitlog_sync_period). */
 export const MARK_MS = 10_000
+const MAX_RUNS = 32
 
 export interface AgeFile {
   read(): unknown
   write(value: unknown): Promise<void>
 }
 
+/** The property names are part of the file `runs`. */
+export interface DiskRun {
+  /** Never 0, which stands for a release without runs. */
+  readonly id: number
+  readonly startAge: number
+}
+
+/** A moment of a disk's life. The property names are part of the file `peer-ages`. */
+export interface DiskMoment {
+  readonly run: number
+  readonly age: number
+}
+
 export class DiskAge {
   /** Durable. */
   own: number
-  readonly #file: AgeFile
+  /** The running process is the last. */
+  readonly runs: readonly DiskRun[]
+  readonly run: DiskRun
+  readonly #files: { readonly age: AgeFile; readonly runs: AgeFile }
   readonly #clock: Clock
-  readonly #remembered = new Map<number, number>()
   #timer: Timer | null = null
   #isStopped = false
   #marked: LogPosition | null = null
 
-  constructor(file: AgeFile, clock: Clock) {
-    this.#file = file
+  constructor(files: { readonly age: AgeFile; readonly runs: AgeFile }, clock: Clock, runId: number) {
+    this.#files = files
     this.#clock = clock
-    this.own = Number(file.read() ?? 0)
+    this.own = Number(files.age.read() ?? 0)
+    this.run = { id: runId, startAge: this.own }
+    this.runs = [...((files.runs.read() ?? []) as DiskRun[]), this.run].slice(-MAX_RUNS)
   }
 
-  /** The disk is the right one. `position`: of the last record in the node's log. */
+  /** The node is about to serve. `position`: of the last record in its commit log. */
   start(position: () => LogPosition): void {
     void this.#mark(position()).then(() => {
       if (!this.#isStopped) this.#timer = this.#clock.after(MARK_MS, () => this.start(position))
@@ -45,21 +65,13 @@ export class DiskAge {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
   }
 
-  /** Another node's heartbeat has told its age. */
-  heard(node: number, age: number): void {
-    if (age > this.of(node)) this.#remembered.set(node, age)
-  }
-  /** 0: nothing is known. */
-  of(node: number): number {
-    return this.#remembered.get(node) ?? 0
-  }
-
   async #mark(position: LogPosition): Promise<void> {
     const marked = this.#marked
     // Nothing was written: a copy of then is as good.
     if (marked !== null && marked.segment === position.segment && marked.offset === position.offset) return
     try {
-      await this.#file.write(this.own + 1)
+      if (marked === null) await this.#files.runs.write(this.runs)
+      await this.#files.age.write(this.own + 1)
     } catch (error) {
       if (kindOfError(error) !== "expected") throw error
       // The disk refuses: the node's log says so already, and it is tried again.
@@ -68,4 +80,11 @@ export class DiskAge {
     this.own++
     this.#marked = position
   }
+}
+
+/** Whether a disk with these runs has lived through the moment. */
+export function hasSeen(runs: readonly DiskRun[], { run, age }: DiskMoment): boolean {
+  // A run that is not listed either precedes the list or was forgotten by a copy.
+  const next = runs[runs.findIndex(({ id }) => id === run) + 1]
+  return next === undefined || next.startAge >= age
 }

@@ -15,6 +15,7 @@ class Bench {
 
   constructor() {
     const clock = {
+      nowMicros: () => this.nowMs * 1000,
       monotonicMs: () => this.nowMs,
       every: (periodMs: number, fn: (lateMs: number) => void): Timer => {
         let lastMs = this.nowMs
@@ -31,8 +32,12 @@ class Bench {
       up: (node) => this.heard.push(`${node} up`),
       down: (node) => this.heard.push(`${node} down`),
       heard: () => undefined,
-      age: () => 0,
-      aged: () => undefined,
+      timeHeard: () => undefined,
+      storesAgain: () => undefined,
+      admits: () => true,
+      isAdmitted: () => true,
+      stamp: () => ({ run: 1, age: 0, term: 0, timeline: 0 }),
+      canStore: () => true,
       pulse: () => ({ term: 0, leader: 0, index: 0 }),
       hasWork: () => false,
     })

@@ -1,7 +1,7 @@
 // Who is up: every node sends every other a heartbeat. A peer is up while its link is up and the failure detector has not given it up.
 //
 // The envelope carries the metadata epoch, the payload what Raft wants to be known of a node all the time (raft/raft.ts): so
-// nobody sends messages when nothing happens. The flag CALM is for rest.ts; earlier builds never set it.
+// nobody sends messages when nothing happens. The flag CALM is for rest.ts, and CANNOT_STORE for store-health.ts.
 //
 //   u32  term
 //   u32  leader    0: none is known
@@ -9,14 +9,19 @@
 //   u32  load      KiB of tables' files on the node's disk; left out by earlier builds
 //   u32  age       of the sender's disk (disk-age.ts); missing in earlier releases
 //   u8   disk      a DISK_STATE; earlier releases leave it out while the disk is spacious
-//   u8   level     the sender's FEATURE_LEVEL; missing in earlier releases
+//   u8   level     the sender's FEATURE_LEVEL; missing in earlier releases, with all that follows
+//   u32  run       of the sender's disk (disk-age.ts)
+//   u32  term      of the last metadata entry that the sender has applied
+//   u32  timeline  of that entry (metadata/history.ts)
+//   i64  time      the sender's wall clock in microseconds (clock-skew.ts)
 import type { Liveness } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { DISK_STATE } from "../../coordinator/guardrails/storage-guardrails.ts"
-import { type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
+import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import { BEAT_MS, type Clock, RESTING_BEAT_MS, type Timer } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
 import { ByteReader } from "../../data/bytes.ts"
+import { readMicros, writeMicros } from "./clock-skew.ts"
 import { FailureDetector } from "./failure-detector.ts"
 import type { RaftPulse } from "../raft/raft-messages.ts"
 import { Rest } from "./rest.ts"
@@ -24,17 +29,31 @@ import { Rest } from "./rest.ts"
 export const HEARTBEAT_INTERVAL_MS = BEAT_MS
 const PHI_CONVICT_THRESHOLD = 8
 const CALM = 1
+const CANNOT_STORE = 2
 /** A peer that is silent for longer does more than rest. */
 const OVERDUE_MS = 1.5 * RESTING_BEAT_MS
+
+/** Which process sent a heartbeat, from which disk, and with which metadata history. */
+export interface PeerStamp {
+  readonly level: number
+  readonly run: number
+  readonly age: number
+  readonly term: number
+  readonly timeline: number
+}
 
 export interface HeartbeatEvents {
   up(node: number): void
   down(node: number): void
   heard(node: number, epoch: number, pulse: RaftPulse): void
-  /** Of this node's disk, and another one's. */
-  age(): number
-  aged(node: number, age: number): void
+  timeHeard(node: number, wallMicros: number): void
+  storesAgain(node: number): void
+  /** See peer-checks.ts. A heartbeat that is not admitted has no effect. */
+  admits(message: Message, stamp: PeerStamp): boolean
+  isAdmitted(node: number): boolean
   /** What this node's heartbeats say. */
+  stamp(): Omit<PeerStamp, "level">
+  canStore(): boolean
   pulse(): RaftPulse
   /** Something goes on here that should not wait for the slow beats of a rest. */
   hasWork(): boolean
@@ -49,6 +68,7 @@ export class Heartbeats implements Liveness {
   readonly #detector = new FailureDetector(PHI_CONVICT_THRESHOLD, HEARTBEAT_INTERVAL_MS)
   readonly #linked = new Set<number>()
   readonly #alive = new Set<number>()
+  readonly #notStoring = new Set<number>()
   readonly #levels = new Map<number, number>()
   /** In KiB. */
   readonly #loads = new Map<number, number>()
@@ -71,24 +91,36 @@ export class Heartbeats implements Liveness {
       if (this.isBeating) this.beat()
     })
     router.onWork(this.rest.stir)
-    router.handle(VERB.heartbeat, (message) => {
-      this.#detector.heartbeat(message.from, clock.monotonicMs(), this.rest.isPeerCalm(message.from))
-      const payload = new ByteReader(message.bytes, message.at)
-      events.heard(message.from, message.epoch, { term: payload.uint32("term"), leader: payload.uint32("leader"), index: payload.uint32("index") })
-      if (payload.remaining >= 4) this.#loads.set(message.from, payload.uint32("load"))
-      if (payload.remaining >= 4) events.aged(message.from, payload.uint32("age"))
-      this.noteDisk(message.from, payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious)
-      this.#levels.set(message.from, payload.remaining >= 1 ? payload.uint8("level") : FEATURE_LEVEL.none)
-      this.#judge(message.from)
-      this.rest.heard(message.from, (message.flags & CALM) !== 0)
-    })
+    router.handle(VERB.heartbeat, (message) => this.#receive(message))
     router.onLink((peer, up) => {
       if (up) this.#linked.add(peer)
       else this.#linked.delete(peer)
       this.rest.stir()
       if (up) this.beat()
-      this.#judge(peer)
+      this.judge(peer)
     })
+  }
+
+  #receive(message: Message): void {
+    const { from, flags } = message
+    const events = this.#events
+    const payload = new ByteReader(message.bytes, message.at)
+    const optional = (name: string): number => (payload.remaining >= 4 ? payload.uint32(name) : 0)
+    const pulse = { term: payload.uint32("term"), leader: payload.uint32("leader"), index: payload.uint32("index") }
+    if (payload.remaining >= 4) this.#loads.set(from, payload.uint32("load"))
+    const age = optional("age")
+    const disk = payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious
+    const level = payload.remaining >= 1 ? payload.uint8("level") : FEATURE_LEVEL.none
+    if (!events.admits(message, { level, age, run: optional("run"), term: optional("term"), timeline: optional("timeline") })) return
+    this.#levels.set(from, level)
+    this.#detector.heartbeat(from, this.#clock.monotonicMs(), this.rest.isPeerCalm(from))
+    events.heard(from, message.epoch, pulse)
+    if (payload.remaining >= 8) events.timeHeard(from, readMicros(payload))
+    this.noteDisk(from, disk)
+    if ((flags & CANNOT_STORE) !== 0) this.#notStoring.add(from)
+    else if (this.#notStoring.delete(from)) events.storesAgain(from)
+    this.judge(from)
+    this.rest.heard(from, (flags & CALM) !== 0)
   }
 
   start(): void {
@@ -105,7 +137,7 @@ export class Heartbeats implements Liveness {
     if (this.#events.hasWork() || peers.some(isMissed)) this.rest.stir()
     this.rest.tick(peers)
     this.beat()
-    for (const peer of peers) this.#judge(peer)
+    for (const peer of peers) this.judge(peer)
   }
 
   stop(): void {
@@ -124,14 +156,20 @@ export class Heartbeats implements Liveness {
     const last = this.#lastPulse
     const { term, leader, index } = (this.#lastPulse = this.#events.pulse())
     if (leader === 0 || leader !== last?.leader || term !== last.term || index !== last.index) this.rest.stir()
-    const out = this.#router.begin(VERB.heartbeat, this.rest.isCalm ? CALM : 0, 0)
+    const stamp = this.#events.stamp()
+    const flags = (this.rest.isCalm ? CALM : 0) | (this.#events.canStore() ? 0 : CANNOT_STORE)
+    const out = this.#router.begin(VERB.heartbeat, flags, 0)
     out.uint32(term)
     out.uint32(leader)
     out.uint32(index)
     out.uint32(Math.min(Math.ceil(this.ownLoad / 1024), 0xffffffff))
-    out.uint32(this.#events.age())
+    out.uint32(stamp.age)
     out.uint8(this.tightDisks.get(this.#router.self) ?? DISK_STATE.spacious)
     out.uint8(OWN_FEATURE_LEVEL)
+    out.uint32(stamp.run)
+    out.uint32(stamp.term)
+    out.uint32(stamp.timeline)
+    writeMicros(out, this.#clock.nowMicros())
     for (const peer of this.#peers()) this.#router.send(peer, LANE.control)
   }
 
@@ -151,6 +189,11 @@ export class Heartbeats implements Liveness {
     return kibibytes === undefined ? null : kibibytes * 1024
   }
 
+  /** By its last heartbeat. */
+  canStore(peer: number): boolean {
+    return !this.#notStoring.has(peer)
+  }
+
   featureLevelOf(node: number): number | null {
     return this.#levels.get(node) ?? null
   }
@@ -160,8 +203,10 @@ export class Heartbeats implements Liveness {
     return this.#detector.phi(node, this.#clock.monotonicMs())
   }
 
-  #judge(peer: number): void {
-    const alive = this.#linked.has(peer) && this.#detector.isAlive(peer, this.#clock.monotonicMs())
+  /** Marks the peer as up or down, if that has changed. */
+  judge(peer: number): void {
+    const isLinked = this.#linked.has(peer) && this.#events.isAdmitted(peer)
+    const alive = isLinked && this.#detector.isAlive(peer, this.#clock.monotonicMs())
     if (alive === this.#alive.has(peer)) return
     if (alive) {
       this.#alive.add(peer)

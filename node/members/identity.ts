@@ -9,6 +9,8 @@ const FILE = "identity"
  * 2: the metadata state may be behind, and the rest of the changes in the metadata log.
  */
 const FORMAT_VERSION = 2
+/** Peers refuse a process that counts fewer starts than an earlier one. An old copy that is kept skips so many. */
+const FORGOTTEN_STARTS = 1000
 
 export interface Identity {
   readonly formatVersion: number
@@ -24,7 +26,7 @@ export class DataDirectoryError extends Error {
 }
 
 /** Reads or makes the identity, counts this start, and makes that durable. REQUIRES: the directory is locked. */
-export async function openIdentity(disk: Disk, directory: string, clusterName: string, random: Random): Promise<Identity> {
+export async function openIdentity(disk: Disk, directory: string, clusterName: string, random: Random, mayBeCopy = false): Promise<Identity> {
   const known = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
   if (known !== null) {
     if (known.formatVersion > FORMAT_VERSION) {
@@ -38,7 +40,7 @@ export async function openIdentity(disk: Disk, directory: string, clusterName: s
     formatVersion: FORMAT_VERSION,
     clusterName,
     hostId: known?.hostId ?? random.uuid(),
-    incarnation: (known?.incarnation ?? 0) + 1,
+    incarnation: (known?.incarnation ?? 0) + (mayBeCopy ? FORGOTTEN_STARTS : 1),
   }
   await writeStateFile(disk, directory, FILE, identity)
   return identity

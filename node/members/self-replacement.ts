@@ -17,6 +17,8 @@ const OWN_FILES = ["metadata", "metadata.log", "data", "hints"]
 
 interface Note {
   readonly hostId: string
+  /** The member whose place the node takes. Absent: its own. Null: it joins as a new node. */
+  readonly replace?: string | null
   /** Where the other members were. */
   readonly seeds: readonly string[]
 }
@@ -57,7 +59,10 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig): Promis
       await syncDirectory(disk, directory)
     }
   }
-  return disk.exists(`${directory}/metadata`) ? config : { ...config, begin: false, replace: note.hostId, seeds: note.seeds }
+  if (disk.exists(`${directory}/metadata`)) return config
+  const { replace: _, ...rest } = config
+  const { replace = note.hostId, seeds } = note
+  return { ...rest, begin: false, seeds, ...(replace === null ? {} : { replace }) }
 }
 
 function asideOf(directory: string, { hostId }: Note): string {

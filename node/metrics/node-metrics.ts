@@ -23,6 +23,9 @@ export interface MetricsParts {
   readonly unexpectedExceptions: number
   readonly pendingHintBytes: number
   phi(node: number): number
+  /** The node's clock minus this one's; null: not measured. */
+  skewMs(node: number): number | null
+  absentSeconds(node: number): number
 }
 
 /** The percentiles of tables are worked out as their pieces are asked for. */
@@ -70,13 +73,22 @@ function nodeFamilies({ system, connections, eventLoopDelay, unexpectedException
   ]
 }
 
-function clusterFamilies({ system, phi }: MetricsParts): Family[] {
+function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): Family[] {
   const snapshot = system.snapshot()
   const others = [...snapshot.nodes.values()].filter(({ node }) => node !== system.self)
   const labelled = others.map((node) => ({ node, labels: { endpoint: `${node.listenAddress}:${node.listenPort}`, endpoint_datacenter: node.dataCenter, endpoint_rack: node.rack } }))
   return [
     { name: "cassandra_endpoint_active", type: "gauge", help: "Whether the node takes the other one for up.", samples: labelled.map(({ node, labels }) => ({ labels, value: system.liveness.isAlive(node.node) ? 1 : 0 })) },
     { name: "cassandra_endpoint_phi", type: "gauge", help: "Suspicion that the other node is down.", samples: labelled.flatMap(({ node, labels }) => (Number.isFinite(phi(node.node)) ? one(phi(node.node), labels) : [])) },
+    {
+      name: "belvedere_endpoint_clock_skew_seconds", type: "gauge", help: "The other node's clock minus this node's.",
+      samples: labelled.flatMap(({ node, labels }) => [skewMs(node.node) ?? []].flat().flatMap((ms) => one(ms / 1000, labels))),
+    },
+    {
+      name: "belvedere_endpoint_absent_seconds", type: "gauge",
+      help: "For how long the other node has been down or unable to store writes since it was last repaired.",
+      samples: labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
+    },
     { name: "belvedere_metadata_epoch", type: "gauge", help: "The last change of schema or topology that the node has applied.", samples: one(snapshot.epoch) },
   ]
 }

@@ -34,6 +34,11 @@ export interface NodeConfig {
   readonly begin?: boolean
   /** Address or host id of a dead node whose place this one takes, if its data directory is empty. */
   readonly replace?: string
+  /**
+   * The operator's answer if the cluster refuses the data directory. replace: move it aside and stream the data again.
+   * keep: serve from an old copy, or after too long an absence. Unset: the node replaces itself only where that is safe.
+   */
+  readonly onStaleData?: "replace" | "keep" | undefined
   /** The number that the node would like to have when it joins. */
   readonly wishedNumber?: number
   readonly dataCenter: string

@@ -129,6 +129,7 @@ export class CommitLog {
     const out = this.#buffer
     if (out.length + size > CHUNK_BYTES && this.#chunkAt !== null) this.writeOut()
     if (out.length + size > this.#room) this.#reserve(size)
+    this.#isFull = false
     const position = this.#chunkAt ?? this.#startChunk()
     const at = out.grow(RECORD_HEADER_BYTES)
     const buffer = out.buffer
@@ -294,7 +295,6 @@ export class CommitLog {
     try {
       const target = fits ? segment : this.#newSegment(null)
       if (target.length + needed > target.roomTo) this.#files.reserve(target, target.length + needed)
-      this.#isFull = false
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       throw isUsedUp(error) ? this.#refuse(error) : this.#options.ignoreFailures ? this.#report(error) : this.#fail(error)

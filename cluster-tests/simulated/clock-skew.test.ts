@@ -1,0 +1,42 @@
+// Nodes measure each other's clocks, and a clock that is ahead does not purge tombstones early.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { startOperated } from "./disk-copies.ts"
+import { operate, run } from "./members.ts"
+
+test("a wrong clock is measured from both sides, and logged once", async () => {
+  const { cluster, log } = await startOperated()
+  cluster.node(3).process.clock.skewMicros = 90e6
+  await cluster.sleep(20_000)
+  const skew = (from: number, to: number): number => Math.round(cluster.node(from).parts.clockSkew.skewMs(to)! / 1000) + 0
+  expect([skew(1, 3), skew(3, 1), skew(1, 2)]).toEqual([90, -90, 0])
+  expect(log.filter((line) => line.startsWith("1: "))).toEqual([expect.stringMatching(/clock of 10\.0\.0\.3:7000 is 90\.0 s ahead/)])
+  cluster.node(3).process.clock.skewMicros = 0
+  await cluster.sleep(5000)
+  expect([skew(1, 3), skew(3, 1)]).toEqual([0, 0])
+})
+
+test("a link that is slow in one direction is not reported as skew", async () => {
+  const { cluster, log } = await startOperated()
+  cluster.simulation.hub.setConditions(3, 1, { delayMinMs: 6000, delayMaxMs: 6000, dropRate: 0, duplicateRate: 0 })
+  await cluster.sleep(40_000)
+  expect(log).toEqual([])
+})
+
+test("a clock that is weeks ahead does not purge a tombstone that a replica still lacks", async () => {
+  const { cluster } = await startOperated()
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+  cluster.kill(3)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
+  const table = cluster.table("ks", "t")
+  const compacted = async (): Promise<number> => {
+    for (const verb of ["flush", "compact"]) await operate(cluster, 2, verb, { keyspace: "ks" })
+    return (await cluster.contents(2, table)).length
+  }
+  cluster.node(2).process.clock.skewMicros = 20 * 86_400e6
+  expect(await compacted()).toBeGreaterThan(0)
+  cluster.node(1).process.clock.skewMicros = 20 * 86_400e6
+  cluster.simulation.scheduler.jump(11 * 86_400e6)
+  await cluster.sleep(5000)
+  expect(await compacted()).toBe(0)
+})

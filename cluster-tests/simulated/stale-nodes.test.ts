@@ -1,0 +1,176 @@
+// A node whose data must not be used is refused whenever it first reaches a peer: an old copy, a removed node, and a
+// replica that was absent or could not store writes for longer than deletions are kept.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
+import { operate, rowsOf, run, untilMembers } from "./members.ts"
+
+/** Node 3 is down with an old copy on its disk. Only node 2 has row 1, which was acknowledged at QUORUM. */
+async function withOldCopy(): Promise<Operated> {
+  const operated = await startOperated()
+  const { cluster, start } = operated
+  const copy = copyDisk(cluster, 3)
+  await cluster.wait(start(3))
+  await cluster.sleep(6000)
+  cluster.partition([1], [2, 3])
+  await cluster.sleep(5000)
+  await run(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (1, 1) IF NOT EXISTS")
+  restoreDisk(cluster, 3, copy)
+  cluster.heal()
+  await cluster.sleep(2000)
+  return operated
+}
+
+async function purge(cluster: SimulatedCluster, ...nodes: number[]): Promise<void> {
+  for (const node of nodes) for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+}
+
+async function fillDisk(cluster: SimulatedCluster, node: number): Promise<void> {
+  await run(cluster, 1, "CREATE TABLE ks.filler (k int PRIMARY KEY, pad text)")
+  cluster.simulation.disk(node).capacityBytes = 0
+  // The commit log has reserved room before.
+  for (const size of [60_000, 1000, 10]) {
+    for (let k = 0; k < 100; k++) await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${"x".repeat(size)}')`)
+  }
+}
+
+test("an old copy whose network comes up late is refused, however long and often it has run alone", async () => {
+  const { cluster, start, restarts } = await withOldCopy()
+  cluster.partition([1, 2], [3])
+  for (let k = 10; k < 14; k++) {
+    await cluster.wait(start(3))
+    await run(cluster, 3, `INSERT INTO ks.t (k, v) VALUES (${k}, 0)`, CONSISTENCY.one)
+    await cluster.sleep(25_000)
+  }
+  expect(cluster.node(3).parts.diskAge.own).toBeGreaterThan(cluster.node(2).parts.peerAges.heardOf(3)!.age)
+  cluster.heal()
+  await cluster.sleep(5000)
+  expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).parts.isBinaryOpen, restarts]).toEqual([false, false, [3]])
+  await cluster.wait(start(3))
+  await untilMembers(cluster, 3)
+  cluster.kill(2)
+  await cluster.sleep(1000)
+  expect(await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 2) IF NOT EXISTS")).toEqual([expect.stringMatching(/^0 1 /)])
+})
+
+test("an old copy is noticed after its peers have restarted", async () => {
+  const { cluster, start } = await withOldCopy()
+  await cluster.sleep(6000)
+  for (const node of [1, 2]) await cluster.wait(start(node))
+  await cluster.wait(start(3))
+  await untilMembers(cluster, 3)
+  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
+  expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual(["1 1"])
+})
+
+test("an old copy does not serve while another node is down, unless the operator keeps it", async () => {
+  const { cluster, start } = await withOldCopy()
+  cluster.kill(2)
+  await expect(cluster.wait(start(3))).rejects.toThrow(/old copy: 10\.0\.0\.1:7000 .* other nodes are down.*--on-stale-data keep/)
+  await cluster.wait(start(3, { onStaleData: "keep" }))
+  await cluster.sleep(5000)
+  await run(cluster, 3, "CREATE TABLE ks.more (k int PRIMARY KEY)")
+  await cluster.wait(start(3))
+  await run(cluster, 3, "CREATE TABLE ks.still_more (k int PRIMARY KEY)")
+  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3])
+})
+
+test("a node that was removed while it was cut off stops serving when it reaches a peer, and can join anew", async () => {
+  const { cluster, start, restarts } = await startOperated({ nodes: 4 })
+  cluster.partition([1, 2, 3], [4])
+  await cluster.sleep(6000)
+  await operate(cluster, 1, "removenode", { host: "10.0.0.4" })
+  await untilMembers(cluster, 3)
+  cluster.heal()
+  await cluster.sleep(10_000)
+  const { admission, isBinaryOpen } = cluster.node(4).parts
+  expect([admission.refusal?.why, isBinaryOpen, restarts]).toEqual(["left", false, []])
+  await cluster.wait(start(4, { onStaleData: "replace" }))
+  await untilMembers(cluster, 4)
+  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 5])
+})
+
+test("a node that was cut off for longer than deletions are kept is refused without a restart; the majority is not", async () => {
+  const { cluster, start, restarts, passDays } = await startOperated()
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+  cluster.partition([1, 2], [3])
+  await cluster.sleep(10_000)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
+  await passDays(11)
+  await purge(cluster, 1, 2)
+  cluster.heal()
+  await cluster.sleep(130_000)
+  expect([restarts, await rowsOf(cluster, 1, "t")]).toEqual([[3], []])
+  await cluster.wait(start(3))
+  expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
+})
+
+test("a return that is too short for a repair does not end an absence; a repair does", async () => {
+  for (const [stayMs, members] of [[6000, [1, 2, 4]], [200_000, [1, 2, 3]]] as const) {
+    const { cluster, start, passDays } = await startOperated()
+    for (const days of [8, 3]) {
+      cluster.kill(3)
+      await cluster.sleep(10_000)
+      await passDays(days)
+      await cluster.wait(start(3))
+      if (stayMs > 6000) await operate(cluster, 1, "repair", { keyspace: "ks" })
+      else for (const { parts } of cluster.running) parts.repairSchedule?.stop()
+      await cluster.sleep(stayMs)
+    }
+    expect(cluster.state.nodes.map(({ node }) => node)).toEqual(members)
+  }
+})
+
+test("a node that only one peer could not reach is not absent", async () => {
+  const { cluster } = await startOperated()
+  const [one, other] = [1, 2, 3].filter((node) => node !== cluster.node(1).metadata.leader) as [number, number]
+  cluster.simulation.hub.cut(one, other)
+  await cluster.sleep(10_000)
+  for (let left = 20 * 86_400; left > 0; left -= 50) for (const { parts } of cluster.running) parts.attendance.tick(50)
+  cluster.heal()
+  await cluster.sleep(5000)
+  expect([cluster.isWhole, cluster.running.map(({ parts }) => parts.admission.refusal)]).toEqual([true, [null, null, null]])
+})
+
+test("deletions are kept for a replica whose disk is full for longer than gc_grace_seconds", async () => {
+  const { cluster, restarts, passDays } = await startOperated()
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 3600")
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+  await passDays(0.1)
+  await cluster.sleep(70_000)
+  await fillDisk(cluster, 3)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
+  await passDays(2)
+  await purge(cluster, 1, 2)
+  cluster.simulation.disk(3).capacityBytes = null
+  await cluster.sleep(130_000)
+  expect([restarts, await rowsOf(cluster, 1, "t", CONSISTENCY.all)]).toEqual([[], []])
+  expect(cluster.node(1).parts.isPresent(3)).toBe(true)
+})
+
+test("a replica whose disk is full for longer than deletions are kept serves nothing until its data is replaced", async () => {
+  const { cluster, start, restarts, passDays } = await startOperated()
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+  await fillDisk(cluster, 3)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
+  await passDays(11)
+  await purge(cluster, 1, 2)
+  expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).parts.isBinaryOpen, restarts]).toEqual([false, false, []])
+  cluster.simulation.disk(3).capacityBytes = null
+  await cluster.sleep(130_000)
+  expect([restarts, await rowsOf(cluster, 1, "t")]).toEqual([[3], []])
+  await cluster.wait(start(3))
+  expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
+})
+
+test("an idle node notices that its disk has room again", async () => {
+  const { cluster } = await startOperated()
+  await fillDisk(cluster, 3)
+  for (const node of [1, 2]) await cluster.wait(cluster.node(node).hints.truncate(null))
+  await cluster.sleep(20_000)
+  expect(cluster.node(1).parts.isPresent(3)).toBe(false)
+  cluster.simulation.disk(3).capacityBytes = null
+  await cluster.sleep(20_000)
+  expect(cluster.node(1).parts.isPresent(3)).toBe(true)
+})

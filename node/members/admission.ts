@@ -1,0 +1,114 @@
+// What this node makes of its peers' verdicts on it (peer-judge.ts): whether it may serve, and if not, whether it
+// replaces itself or waits for an operator. start-node.ts acts on the result.
+import type { History } from "../metadata/history.ts"
+import type { MetadataService } from "../metadata/metadata-service.ts"
+import type { NodeConfig } from "../settings/config.ts"
+import type { Hello, Staleness, Verdict } from "./hello.ts"
+import { whyIrreplaceable } from "./self-replacement.ts"
+
+/** The gravest first. */
+const ORDER: readonly Staleness[] = ["diverged", "left", "old", "away"]
+const REPLACE = "Start it with --on-stale-data replace to move its files aside and stream its data from the others"
+const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
+
+export const LEFT = "This node has left the cluster, and does not come back with what it had. "
+  + "Remove its data directory to let it join anew"
+
+/** A verdict, and the peer that gave it. */
+export interface Accusation extends Verdict {
+  /** Its address and port. */
+  readonly by: string
+}
+
+export interface Refusal {
+  readonly why: Staleness
+  readonly reason: string
+  /** replace: the node replaces itself. wait: it can when other nodes are up. operator: an operator must decide. */
+  readonly remedy: "replace" | "wait" | "operator"
+  /** See Verdict. */
+  readonly replace: string | null
+}
+
+export interface AdmissionOptions {
+  readonly self: number
+  /** The id of this process's run. */
+  readonly run: number
+  readonly metadata: MetadataService
+  readonly onStaleData: NodeConfig["onStaleData"]
+  isAlive(node: number): boolean
+}
+
+export class Admission {
+  /** Called after each verdict, and when one is withdrawn. */
+  onChange: () => void = () => undefined
+  readonly #options: AdmissionOptions
+  readonly #accusations = new Map<string, Accusation>()
+
+  constructor(options: AdmissionOptions) {
+    this.#options = options
+  }
+
+  /** Null: the node may serve. */
+  get refusal(): Refusal | null {
+    const rank = ({ why, areOthersUp }: Accusation): number => 2 * ORDER.indexOf(why) + (areOthersUp ? 0 : 1)
+    const [gravest] = [...this.#accusations.values()].sort((a, b) => rank(a) - rank(b))
+    return gravest === undefined ? null : this.#refusalFor(gravest)
+  }
+
+  /** `own`: this node's verdict on the sender. */
+  heard(hello: Hello, own: Verdict | null): void {
+    const { verdict, endpoint: by } = hello
+    if (verdict === undefined) return this.#withdraw(by)
+    // A stale disk has a stale memory of its peers, too.
+    const isCredible = verdict.why === "diverged" ? this.#yieldsTo(hello) : own === null || verdict.why === "left"
+    if (isCredible && verdict.run === this.#options.run) this.accuse({ ...verdict, by })
+  }
+
+  accuse(accusation: Accusation): void {
+    this.#accusations.set(accusation.by, accusation)
+    this.onChange()
+  }
+
+  /** Only an old copy can be forgiven, when the peer concludes that the whole cluster was restored. */
+  #withdraw(by: string): void {
+    if (this.#accusations.get(by)?.why !== "old") return
+    this.#accusations.delete(by)
+    this.onChange()
+  }
+
+  /** Of two diverged logs, the one that was recovered by force goes on; otherwise the one that has a majority. */
+  #yieldsTo({ history, hasLeader }: Hello): boolean {
+    const { metadata, isAlive } = this.#options
+    const recoveriesOf = ({ recoveries = 0 }: History): number => recoveries
+    const lead = recoveriesOf(history) - recoveriesOf(metadata.history())
+    if (lead !== 0) return lead > 0
+    return hasLeader && metadata.voters.filter(isAlive).length * 2 <= metadata.voters.length
+  }
+
+  #refusalFor({ why, by, areOthersUp, replace }: Accusation): Refusal {
+    const { self, metadata, onStaleData } = this.#options
+    const cause = causeOf(why, by)
+    if (onStaleData === "replace") return { why, replace, remedy: "replace", reason: cause }
+    if (why === "left") return { why, replace, remedy: "operator", reason: LEFT }
+    if (why === "diverged") return { why, replace, remedy: "operator", reason: `${cause}. ${REPLACE}` }
+    const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self)
+    if (obstacle === null && areOthersUp) return { why, replace, remedy: "replace", reason: cause }
+    const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down"}. ${REPLACE}, ${KEEP}`
+    return { why, replace, remedy: obstacle === null ? "wait" : "operator", reason }
+  }
+}
+
+function causeOf(why: Staleness, by: string): string {
+  switch (why) {
+    case "left":
+      return "This node has left the cluster"
+    case "diverged":
+      return `The metadata log of this node has diverged from that of ${by}: the two hold different changes of schema or `
+        + "topology under the same epoch"
+    case "old":
+      return `The data directory is an old copy: ${by} has heard of newer writes to it, which are missing`
+    case "away":
+      return "The node has been away, or unable to store writes, for so long that it may have rows whose deletion the "
+        + "others have purged"
+  }
+}

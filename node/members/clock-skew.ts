@@ -1,0 +1,110 @@
+// Measures how far each peer's wall clock is from this node's, as NTP does: by a round trip, whose middle is taken for
+// the moment of the answer. A peer is asked only when the time in its heartbeat does not fit the last measurement.
+// Measurements advance with the monotonic clock, so that a step of this node's own wall clock shows at once.
+//
+// VERB.clock:  question  i64 the asker's monotonic microseconds
+//              answer    the same, then i64 the wall time in microseconds. It has the flag ANSWER.
+import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
+import { highOf, lowOf } from "../../data/timestamp.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import { LANE } from "../../runtime/network.ts"
+import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import type { Log } from "../log.ts"
+
+/** A skew from this size on is logged, and shown by nodetool status. */
+export const SKEW_WARNING_MS = 2000
+const ANSWER = 1
+const TOLERANCE_MS = 250
+const ASK_AGAIN_MS = 2000
+
+interface Measurement {
+  /** The peer's wall clock minus this node's monotonic clock. */
+  readonly offsetMs: number
+  /** Half the round trip. */
+  readonly errorMs: number
+}
+
+export interface ClockSkewOptions {
+  readonly router: MessageRouter
+  readonly clock: Clock
+  readonly log: Log
+  /** Null: the node is not a member. */
+  endpointOf(node: number): string | null
+}
+
+export class ClockSkew {
+  readonly #options: ClockSkewOptions
+  readonly #measurements = new Map<number, Measurement>()
+  readonly #askedAtMs = new Map<number, number>()
+  readonly #warned = new Set<number>()
+
+  constructor(options: ClockSkewOptions) {
+    this.#options = options
+    options.router.handle(VERB.clock, (message) => this.#receive(message))
+  }
+
+  /** The peer's clock minus this node's. Null: not measured. */
+  skewMs(node: number): number | null {
+    const { clock, router } = this.#options
+    if (node === router.self) return 0
+    const measurement = this.#measurements.get(node)
+    return measurement === undefined ? null : Math.round(measurement.offsetMs + clock.monotonicMs() - clock.nowMicros() / 1000)
+  }
+
+  /** The skew reaches SKEW_WARNING_MS even if the round trip was as uneven as it can be. */
+  isSkewed(node: number): boolean {
+    return Math.abs(this.skewMs(node) ?? 0) - (this.#measurements.get(node)?.errorMs ?? 0) >= SKEW_WARNING_MS
+  }
+
+  /** The peer's heartbeat was sent at this time of its wall clock. */
+  heard(node: number, wallMicros: number): void {
+    const { clock, router } = this.#options
+    const nowMs = clock.monotonicMs()
+    const measurement = this.#measurements.get(node)
+    if (measurement !== undefined && Math.abs(wallMicros / 1000 - nowMs - measurement.offsetMs) < TOLERANCE_MS) return
+    if (nowMs - (this.#askedAtMs.get(node) ?? -Infinity) < ASK_AGAIN_MS) return
+    this.#askedAtMs.set(node, nowMs)
+    writeMicros(router.begin(VERB.clock, 0, 0), Math.round(nowMs * 1000))
+    router.send(node, LANE.control)
+  }
+
+  /** Logs when a peer's skew passes SKEW_WARNING_MS, in either direction. */
+  report(): void {
+    const { log, endpointOf } = this.#options
+    for (const node of this.#measurements.keys()) {
+      const endpoint = endpointOf(node)
+      const skewMs = this.skewMs(node) ?? 0
+      if (endpoint === null) this.#measurements.delete(node)
+      else if (this.isSkewed(node) && !this.#warned.has(node)) {
+        this.#warned.add(node)
+        log.warn(`Clock skew: the clock of ${endpoint} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s `
+          + `${skewMs > 0 ? "ahead of" : "behind"} this node's. Writes are ordered by timestamp: synchronize the clocks`)
+      } else if (Math.abs(skewMs) < SKEW_WARNING_MS / 2 && this.#warned.delete(node)) {
+        log.info(`The clock of ${endpoint} agrees with this node's again`)
+      }
+    }
+  }
+
+  #receive({ from, flags, bytes, at }: Message): void {
+    const { clock, router } = this.#options
+    const reader = new ByteReader(bytes, at)
+    const askedMicros = readMicros(reader)
+    if ((flags & ANSWER) === 0) {
+      const out = router.begin(VERB.clock, ANSWER, 0)
+      writeMicros(out, askedMicros)
+      writeMicros(out, clock.nowMicros())
+      router.send(from, LANE.control)
+      return
+    }
+    const errorMs = (clock.monotonicMs() - askedMicros / 1000) / 2
+    if (errorMs >= 0) this.#measurements.set(from, { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs })
+  }
+}
+
+export function writeMicros(out: ByteWriter, micros: number): void {
+  out.timestamp(highOf(micros), lowOf(micros))
+}
+
+export function readMicros(reader: ByteReader): number {
+  return reader.int32("time") * 2 ** 32 + reader.uint32("time")
+}

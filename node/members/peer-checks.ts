@@ -1,0 +1,178 @@
+// The gate in front of every peer: none of its messages is handled until its hello has been judged (peer-judge.ts).
+//
+//   state       its messages        what comes next
+//   unchecked   held, up to a bound its hello arrives: admitted or refused. An older release sends none: admitted
+//   admitted    handled             the link drops, or it restarts: unchecked. It is absent for too long: refused
+//   refused     dropped             the verdict is sent once a second, and may be withdrawn. The link drops: unchecked
+//
+// The payload of VERB.hello is the JSON of hello.ts. The flag WANTS_REPLY asks for the receiver's hello.
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
+import { LANE } from "../../runtime/network.ts"
+import { contradicts } from "../metadata/history.ts"
+import type { MetadataService } from "../metadata/metadata-service.ts"
+import type { Absences } from "./absences.ts"
+import type { PeerStamp } from "./heartbeats.ts"
+import { type Hello, type Verdict, parseHello, runOf } from "./hello.ts"
+import type { PeerAges } from "./peer-ages.ts"
+import type { PeerJudge } from "./peer-judge.ts"
+
+const WANTS_REPLY = 1
+const MAX_HELD_BYTES = 1 << 20
+const MAX_HELD_TICKS = 2
+
+export interface PeerChecksOptions {
+  readonly router: MessageRouter
+  readonly metadata: MetadataService
+  readonly judge: PeerJudge
+  readonly ages: PeerAges
+  readonly absences: Absences
+  ownHello(): Hello
+  /** A peer's hello has arrived, with or without a verdict on this node. `own`: this node's verdict on the peer. */
+  heard(hello: Hello, own: Verdict | null): void
+  /** A peer of an older release was admitted without a check. */
+  admittedUnchecked(node: number): void
+  /** A peer that was admitted is refused. */
+  refused(node: number): void
+}
+
+interface Checked {
+  readonly hello: Hello
+  verdict: Verdict | null
+}
+
+interface Held {
+  readonly messages: Buffer[]
+  bytes: number
+  ticks: number
+  heartbeat: Buffer | null
+}
+
+export class PeerChecks {
+  readonly #options: PeerChecksOptions
+  readonly #admitted = new Set<number>()
+  readonly #checked = new Map<number, Checked>()
+  readonly #keptRuns = new Map<number, number>()
+  readonly #held = new Map<number, Held>()
+
+  constructor(options: PeerChecksOptions) {
+    const { router } = options
+    this.#options = options
+    router.gate = (from, bytes) => this.#admitted.has(from) || bytes[0] === VERB.heartbeat || this.#hold(from, bytes)
+    router.handle(VERB.hello, (message) => this.#receive(message))
+    router.onLink((node, isUp) => (isUp ? this.#sendHello(node) : this.#reset(node)))
+  }
+
+  isAdmitted(node: number): boolean {
+    return this.#admitted.has(node)
+  }
+  /** Neither admitted nor refused. */
+  isUnchecked(node: number): boolean {
+    return !this.#admitted.has(node) && !this.#checked.has(node)
+  }
+
+  /** Whether the heartbeat counts. Each one confirms that the peer is still the process and the history that passed. */
+  admitsHeartbeat({ from, bytes, epoch }: Message, { level, run, age, term, timeline }: PeerStamp): boolean {
+    const { metadata, ages, admittedUnchecked } = this.#options
+    const checked = this.#checked.get(from)
+    if (level === FEATURE_LEVEL.none) {
+      if (this.#checked.delete(from) || !this.#admitted.has(from)) {
+        this.#admit(from)
+        admittedUnchecked(from)
+      }
+      ages.heard(from, 0, age)
+      return true
+    }
+    if (checked !== undefined && runOf(checked.hello).id === run) {
+      if (checked.verdict !== null) return false
+      if (!contradicts(metadata.state(), { epoch, term, timeline })) {
+        // The run is durable on the peer's disk once the age has risen.
+        if (age > runOf(checked.hello).startAge) ages.heard(from, run, age)
+        return true
+      }
+    }
+    if (!this.isUnchecked(from)) this.#reset(from)
+    this.#heldOf(from).heartbeat = Buffer.from(bytes)
+    this.#sendHello(from)
+    return false
+  }
+
+  /** About once a second. */
+  tick(): void {
+    const { metadata, judge } = this.#options
+    for (const [node, held] of this.#held) if (++held.ticks > MAX_HELD_TICKS) this.#held.delete(node)
+    for (const [node, checked] of this.#checked) {
+      const member = metadata.current().nodes.get(node)
+      if (checked.verdict === null && (member === undefined || !judge.isAway(member))) continue
+      if (checked.verdict?.why !== "diverged") this.#judge(node, checked.hello)
+      this.#sendHello(node, 0)
+    }
+  }
+
+  #receive({ from, flags, bytes, at }: Message): void {
+    const { ages, absences, heard } = this.#options
+    const hello = parseHello(bytes.toString("utf8", at))
+    if (hello === null) return
+    const before = this.#checked.get(from)
+    const isNewRun = before === undefined || runOf(before.hello).id !== runOf(hello).id
+    if (isNewRun) absences.excuse(from, hello.servedSeconds)
+    // The operator's choice covers what happened before the start, and no later absence.
+    if (hello.isKept && this.#keptRuns.get(from) !== runOf(hello).id) {
+      this.#keptRuns.set(from, runOf(hello).id)
+      ages.forget(from)
+      absences.forget(from)
+    }
+    const verdict = this.#judge(from, { ...hello, isKept: false })
+    if ((flags & WANTS_REPLY) !== 0 || verdict?.why !== before?.verdict?.why) this.#sendHello(from, 0)
+    heard(hello, verdict)
+  }
+
+  #judge(node: number, hello: Hello): Verdict | null {
+    const verdict = this.#options.judge.judge(hello)
+    this.#checked.set(node, { hello, verdict })
+    if (verdict === null) this.#admit(node)
+    else this.#close(node)
+    return verdict
+  }
+
+  #admit(node: number): void {
+    const { messages = [], heartbeat = null } = this.#held.get(node) ?? {}
+    this.#held.delete(node)
+    this.#admitted.add(node)
+    for (const bytes of heartbeat === null ? messages : [heartbeat, ...messages]) this.#options.router.deliver(node, bytes)
+  }
+
+  #reset(node: number): void {
+    this.#checked.delete(node)
+    this.#close(node)
+  }
+
+  #close(node: number): void {
+    this.#held.delete(node)
+    if (this.#admitted.delete(node)) this.#options.refused(node)
+  }
+
+  /** A message may overtake the sender's hello. */
+  #hold(from: number, bytes: Buffer): false {
+    if (this.#checked.has(from)) return false
+    const held = this.#heldOf(from)
+    if (held.bytes + bytes.length > MAX_HELD_BYTES) return false
+    held.messages.push(Buffer.from(bytes))
+    held.bytes += bytes.length
+    return false
+  }
+
+  #heldOf(node: number): Held {
+    const held = this.#held.get(node) ?? { messages: [], bytes: 0, ticks: 0, heartbeat: null }
+    this.#held.set(node, held)
+    return held
+  }
+
+  #sendHello(node: number, flags = WANTS_REPLY): void {
+    const { router, ownHello } = this.#options
+    const verdict = this.#checked.get(node)?.verdict ?? null
+    const hello: Hello = verdict === null ? ownHello() : { ...ownHello(), verdict }
+    router.begin(VERB.hello, flags, 0).bytes(Buffer.from(JSON.stringify(hello)))
+    router.send(node, LANE.control)
+  }
+}

@@ -1,0 +1,101 @@
+// Decides from a peer's hello whether its data directory may be used.
+import { longestAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
+import type { NodeDescriptor } from "../../data/topology.ts"
+import type { Log } from "../log.ts"
+import { haveDiverged } from "../metadata/history.ts"
+import type { MetadataService } from "../metadata/metadata-service.ts"
+import type { Absences } from "./absences.ts"
+import { hasSeen } from "./disk-age.ts"
+import { type Hello, type Staleness, type Verdict, runOf } from "./hello.ts"
+import type { PeerAges } from "./peer-ages.ts"
+import { whyIrreplaceable } from "./self-replacement.ts"
+
+const REFUSALS: Readonly<Record<Staleness, string>> = {
+  left: "it was removed from the cluster",
+  diverged: "its metadata log has diverged from this node's",
+  old: "its data directory is an old copy",
+  away: "it was absent for so long that deletions which it missed may have been purged",
+}
+/** Refusals that are remembered so that each is logged once. */
+const MAX_LOGGED = 1000
+
+export interface PeerJudgeOptions {
+  readonly metadata: MetadataService
+  readonly ages: PeerAges
+  readonly absences: Absences
+  readonly log: Log
+  isAlive(node: number): boolean
+}
+
+export class PeerJudge {
+  readonly #options: PeerJudgeOptions
+  /** Members whose disks are older than an earlier process of this node remembered. */
+  readonly #olderThanSaved = new Set<number>()
+  readonly #logged = new Set<string>()
+
+  constructor(options: PeerJudgeOptions) {
+    this.#options = options
+  }
+
+  /** Null: the peer is admitted. */
+  judge(hello: Hello): Verdict | null {
+    const { metadata, isAlive, log } = this.#options
+    const { nodes } = metadata.state()
+    const member = nodes.find(({ hostId }) => hostId === hello.hostId)
+    const why = this.#staleness(hello, member)
+    if (why === null) return null
+    const run = runOf(hello).id
+    const refusal = `${hello.hostId} ${run} ${why}`
+    if (!this.#logged.has(refusal)) {
+      if (this.#logged.size >= MAX_LOGGED) this.#logged.clear()
+      this.#logged.add(refusal)
+      // A decommissioned node that still runs is no cause for alarm.
+      log[why === "left" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
+    }
+    // In a diverged log the peer's address may belong to an earlier host id of it.
+    const place = member ?? (why === "diverged" ? nodes.find((node) => endpointOf(node) === hello.endpoint) : undefined)
+    const areOthersUp = nodes.every((node) => node === place || node.tokens.length === 0 || isAlive(node.node))
+    return { why, run, areOthersUp, replace: place === undefined || place.lost === "remove" ? null : place.hostId }
+  }
+
+  isAway({ node, tokens }: NodeDescriptor): boolean {
+    const { metadata, absences } = this.#options
+    const seconds = absences.secondsOf(node)
+    return seconds > 0 && tokens.length > 0 && seconds > longestAbsenceSeconds(metadata.current())
+  }
+
+  #staleness(hello: Hello, member: NodeDescriptor | undefined): Staleness | null {
+    const { metadata } = this.#options
+    if (haveDiverged(metadata.history(), hello.history)) return "diverged"
+    // A peer with a newer epoch may have joined since this node's.
+    if (member === undefined) return hello.history.epoch <= metadata.current().epoch ? "left" : null
+    if (member.lost !== undefined) return "left"
+    if (hello.isKept) return null
+    if (this.#isOld(hello, member)) return "old"
+    return this.isAway(member) ? "away" : null
+  }
+
+  #isOld({ runs }: Hello, member: NodeDescriptor): boolean {
+    const { metadata, ages, log } = this.#options
+    const heard = ages.heardOf(member.node)
+    if (heard !== null) return !hasSeen(runs, heard)
+    const saved = ages.savedOf(member.node)
+    if (saved === null || hasSeen(runs, saved)) {
+      this.#olderThanSaved.delete(member.node)
+      return false
+    }
+    const { nodes } = metadata.current()
+    const older = [...this.#olderThanSaved.add(member.node)].flatMap((node) => nodes.get(node) ?? [])
+      .filter(({ lost }) => lost === undefined)
+    if (older.length === 1 && whyIrreplaceable(metadata.current(), metadata.voters, member.node) === null) return true
+    log.warn(`The cluster seems to be restored from copies of different moments, and goes on with them. Older than this `
+      + `node's: ${older.map(endpointOf).join(", ")}. Run nodetool repair --full`)
+    ages.forgetSaved()
+    this.#olderThanSaved.clear()
+    return false
+  }
+}
+
+export function endpointOf({ listenAddress, listenPort }: NodeDescriptor): string {
+  return `${listenAddress}:${listenPort}`
+}

@@ -1,0 +1,53 @@
+// Whether this node can store writes. A replica that cannot, because its disk is full or its commit log has failed,
+// still answers reads and heartbeats, but its peers count it as absent.
+//
+// The store reports the first of a series of refusals. The series is over when the commit log has grown again. An idle
+// node finds that out with a write that changes nothing.
+import type { LocalStore, LogPosition } from "../../data/local-store.ts"
+import { MutationWriter } from "../../data/mutation.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
+
+/** A time UUID that no compaction has. */
+const PROBE_KEY = Buffer.from("00000000000010008000000000000000", "hex")
+
+export class StoreHealth {
+  /** Where the commit log stood at the refusal; null: writes are stored. */
+  #refusedAt: LogPosition | null = null
+  #isProbing = false
+
+  get canStore(): boolean {
+    return this.#refusedAt === null
+  }
+
+  refused(position: LogPosition): void {
+    this.#refusedAt = { ...position }
+  }
+
+  async tick(store: LocalStore): Promise<void> {
+    if (this.#refusedAt === null || this.#isProbing) return
+    const { segment, offset } = store.lastPosition()
+    if (segment !== this.#refusedAt.segment || offset !== this.#refusedAt.offset) {
+      this.#refusedAt = null
+      return
+    }
+    this.#isProbing = true
+    try {
+      await store.apply(probe(), "client", null)
+    } catch (error) {
+      if (kindOfError(error) === "sharedState") throw error
+    }
+    this.#isProbing = false
+  }
+}
+
+/** The deletion of a row that does not exist, from a table that is local to the node. */
+function probe(): Buffer {
+  const table = systemKeyspaces().find(({ name }) => name === "system")?.tables.get("compaction_history")
+  const writer = new MutationWriter(64)
+  writer.begin(PROBE_KEY, 0, PROBE_KEY.length)
+  writer.beginUpdate(table?.id ?? 0)
+  writer.partitionDeletion({ timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 })
+  writer.endUpdate()
+  return Buffer.from(writer.end())
+}

@@ -1,0 +1,153 @@
+// Acts on the cluster's verdict about this node's data directory (members/admission.ts), during the start and at any
+// later time. A refused node is fenced: it serves neither clients nor peers. It then replaces itself if that is safe.
+import { isLost } from "../coordinator/cluster/moves.ts"
+import { kindOfError } from "../runtime/bugs.ts"
+import type { Timer } from "../runtime/clock.ts"
+import type { Refusal } from "./members/admission.ts"
+import { askWhetherMember } from "./members/member-question.ts"
+import { JoinRefusedError, isOwnAddress } from "./members/membership.ts"
+import { SupersededError, supersede } from "./members/self-replacement.ts"
+import type { NodeParts } from "./wire-node.ts"
+
+const TICK_MS = 1000
+/** Between two questions to peers that this node has no checked link with. */
+const ASK_EVERY_MS = 3000
+/** How long a start waits for the other nodes that a replacement needs. */
+const OTHERS_WAIT_MS = 30_000
+const LOOK_EVERY_MS = 100
+
+/** The clients' port. */
+export interface Clients {
+  open(): Promise<void>
+  close(): Promise<void>
+}
+
+export class StaleDataWatch {
+  readonly #parts: NodeParts
+  readonly #clients: Clients
+  /** The node knew at its start that it has left. */
+  readonly #wasLost: boolean
+  #timer: Timer | null = null
+  #askedMs = -Infinity
+  #isAsking = false
+  #isServing = false
+  #isActing = false
+  /** The refusal that clients were sent away for, as it was logged. */
+  #reason: string | null = null
+
+  constructor(parts: NodeParts, clients: Clients) {
+    this.#parts = parts
+    this.#clients = clients
+    this.#wasLost = isLost(parts.metadata.current(), parts.self)
+    parts.admission.onChange = () => this.#changed()
+  }
+
+  /** Asks seeds and peers by address. Resolves when each has answered or timed out. */
+  async askAll(): Promise<void> {
+    this.#askedMs = this.#parts.ports.clock.monotonicMs()
+    await Promise.all(Array.from(othersOf(this.#parts), (target) => askWhetherMember(this.#parts, target)))
+  }
+
+  /** REQUIRES: the router has started. */
+  start(): void {
+    this.#timer = this.#parts.ports.clock.every(TICK_MS, () => {
+      this.#parts.peerChecks.tick()
+      void this.#askUnchecked()
+      if (this.#parts.router.isFenced) this.#changed()
+    })
+  }
+  stop(): void {
+    if (this.#timer !== null) this.#parts.ports.clock.cancel(this.#timer)
+  }
+
+  /** During the start. Rejects with SupersededError or JoinRefusedError if the node must not serve. */
+  async untilAdmitted(): Promise<void> {
+    const { admission, ports: { clock }, log } = this.#parts
+    const deadlineMs = clock.monotonicMs() + OTHERS_WAIT_MS
+    if (admission.refusal?.remedy === "wait") log.info("The data directory is stale: waiting for all other nodes to be up")
+    while (admission.refusal?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS)
+    const { refusal } = admission
+    if (refusal === null) return
+    if (refusal.remedy === "replace") await this.#supersede(refusal)
+    throw new JoinRefusedError(refusal.reason)
+  }
+
+  /** The start is over: from now on this class acts by itself. */
+  serving(): void {
+    this.#isServing = true
+    this.#changed()
+  }
+
+  #changed(): void {
+    const { admission, router, metadata, self, isStopped } = this.#parts
+    // A node that was decommissioned in this run has closed its ports already, and does not join again.
+    if (isStopped || (!this.#wasLost && isLost(metadata.current(), self))) return
+    const { refusal } = admission
+    router.isFenced = refusal !== null
+    if (this.#isServing && !this.#isActing) void this.#act(refusal)
+  }
+
+  async #act(refusal: Refusal | null): Promise<void> {
+    const parts = this.#parts
+    this.#isActing = true
+    try {
+      if (refusal === null) await this.#resume()
+      else await this.#refuse(refusal)
+    } catch (error) {
+      if (error instanceof SupersededError) {
+        parts.log.warn(error.message)
+        return parts.ports.restart?.()
+      }
+      // The disk may still be full. The next tick tries again.
+      if (kindOfError(error) === "sharedState") throw error
+      parts.log.debug(`The node cannot act on its refusal yet: ${String(error)}`)
+    }
+    this.#isActing = false
+    if ((parts.admission.refusal === null) !== (refusal === null)) this.#changed()
+  }
+
+  async #refuse(refusal: Refusal): Promise<void> {
+    const parts = this.#parts
+    if (refusal.reason !== this.#reason) parts.log.error(`Stopping service to clients and to other nodes. ${refusal.reason}`)
+    this.#reason = refusal.reason
+    parts.isReady = false
+    await this.#clients.close()
+    if (refusal.remedy === "replace") await this.#supersede(refusal)
+  }
+
+  async #resume(): Promise<void> {
+    const parts = this.#parts
+    if (this.#reason === null || parts.isDrained || parts.failures.stoppedBy !== null) return
+    this.#reason = null
+    parts.log.info("The other nodes accept this node's data directory: service resumes")
+    await this.#clients.open()
+    parts.isReady = true
+  }
+
+  #supersede({ reason, replace }: Refusal): Promise<never> {
+    const { ports: { disk }, config, identity: { hostId } } = this.#parts
+    return supersede(disk, config.dataDirectory, { hostId, replace, seeds: [...othersOf(this.#parts)] }, reason)
+  }
+
+  async #askUnchecked(): Promise<void> {
+    const parts = this.#parts
+    const { metadata, network, peerChecks, self, ports: { clock } } = parts
+    if (this.#isAsking || clock.monotonicMs() - this.#askedMs < ASK_EVERY_MS) return
+    const snapshot = metadata.current()
+    if (!this.#wasLost && isLost(snapshot, self)) return
+    const peers = [...snapshot.nodes.keys()].filter((node) => node !== self && peerChecks.isUnchecked(node))
+      .flatMap((node) => network.peerAddress(node) ?? [])
+    if (peers.length === 0) return
+    this.#askedMs = clock.monotonicMs()
+    this.#isAsking = true
+    await Promise.all(peers.map(({ address, port }) => askWhetherMember(parts, `${address}:${port}`)))
+    this.#isAsking = false
+  }
+}
+
+/** Where other members may be, as far as this node knows. */
+export function othersOf({ config, metadata, network }: NodeParts): Set<string> {
+  const peers = [...metadata.current().nodes.keys()].flatMap((node) => network.peerAddress(node) ?? [])
+  const targets = [...config.seeds, ...peers.map(({ address, port }) => `${address}:${port}`)]
+  return new Set(targets.filter((target) => !isOwnAddress(config, target)))
+}
