@@ -5,12 +5,14 @@ import { BACKUP_CONTROLS } from "./backup-controls.ts"
 import { COMPACTION_CONTROLS } from "./compaction-controls.ts"
 import type { Controls } from "./control.ts"
 import { DIAGNOSTIC_CONTROLS } from "./diagnostic-controls.ts"
+import { RECOVERY_CONTROLS } from "./recovery-controls.ts"
 import { REPLICATION_CONTROLS } from "./replication-controls.ts"
 import { RESTORE_CONTROLS } from "./restore-controls.ts"
 import { SECURITY_CONTROLS } from "./security-controls.ts"
 
 const CONTROLS: Controls = {
   ...BACKUP_CONTROLS, ...COMPACTION_CONTROLS, ...DIAGNOSTIC_CONTROLS, ...REPLICATION_CONTROLS, ...RESTORE_CONTROLS, ...SECURITY_CONTROLS,
+  ...RECOVERY_CONTROLS,
 }
 
 /** Null: there is no such control. */

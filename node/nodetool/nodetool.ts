@@ -8,6 +8,7 @@ import { addControlVerbs } from "./control-verbs.ts"
 import { addMemberVerbs } from "./member-verbs.ts"
 import { addNodeVerbs } from "./node-verbs.ts"
 import { addOwnershipVerbs } from "./ownership-verbs.ts"
+import { addRecoveryVerb } from "./recovery-verb.ts"
 import { addRepairVerb } from "./repair-verb.ts"
 import { type Format, formatted } from "./report.ts"
 import { addSnapshotVerbs } from "./snapshot-verbs.ts"
@@ -59,6 +60,7 @@ function nodetoolCommand(): Command {
   addRepairVerb(tool, ask)
   addOwnershipVerbs(tool, ask)
   addControlVerbs(tool, ask)
+  addRecoveryVerb(tool, ask)
   // Commands that are more than one question and its answer print the node's last answer.
   for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {
     command

@@ -1,0 +1,113 @@
+// All nodes are restored from disk copies of different moments, and a majority of voters is lost for good.
+import { describe, expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { forceRecovery } from "../../node/recovery/force-recovery.ts"
+import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
+import { operate, rowsOf, run, untilMembers } from "./members.ts"
+
+function tablesOf(cluster: SimulatedCluster, node: number): string[] {
+  return [...cluster.node(node).metadata.current().schema.keyspaces.get("ks")!.tables.keys()].sort()
+}
+
+/** All nodes are down. The copy of node 1 is the latest, and alone has ks.orders. */
+async function restored(seed: number, between: "a table" | "elections" = "a table"): Promise<Operated> {
+  const operated = await startOperated({ seed })
+  const { cluster, start } = operated
+  const older = [2, 3].map((node) => copyDisk(cluster, node))
+  if (between === "a table") {
+    await run(cluster, 1, "CREATE TABLE ks.orders (k int PRIMARY KEY, v int)")
+    await run(cluster, 1, "INSERT INTO ks.orders (k, v) VALUES (1, 111)", CONSISTENCY.all)
+  } else {
+    for (let left = 2; left > 0; left--) await cluster.wait(start(cluster.node(1).metadata.leader)).then(() => cluster.sleep(3000))
+  }
+  await cluster.sleep(seed % 2 === 0 ? 20_000 : 1000)
+  for (const [index, copy] of [copyDisk(cluster, 1), ...older].entries()) restoreDisk(cluster, index + 1, copy)
+  return operated
+}
+
+describe("copies of different moments", () => {
+  test.each(["a table", "elections"] as const)("with %s between them, a diverged log is refused by name and replaced on request", async (between) => {
+    const { cluster, start, log } = await restored(1, between)
+    await cluster.wait(Promise.all([start(2), start(3)]))
+    await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
+    await expect(cluster.wait(start(1))).rejects.toThrow(/diverged from that of 10\.0\.0\.[23]:7000.*--on-stale-data replace/)
+    await expect(cluster.wait(start(1, { onStaleData: "keep" }))).rejects.toThrow("diverged")
+    expect(log).toContain("2: 10.0.0.1:7000 is refused: its metadata log has diverged from this node's")
+    await cluster.wait(start(1, { onStaleData: "replace" }))
+    await untilMembers(cluster, 3)
+    expect(tablesOf(cluster, 1)).toEqual(["payments", "t"])
+    expect(await rowsOf(cluster, 1, "payments", CONSISTENCY.all)).toEqual([])
+  })
+
+  test("a diverged node whose network comes up late never exchanges rows with the others", async () => {
+    const { cluster, start } = await restored(1)
+    cluster.partition([1], [2, 3])
+    await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node))))
+    await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
+    await run(cluster, 1, "INSERT INTO ks.orders (k, v) VALUES (2, 222)", CONSISTENCY.one)
+    cluster.heal()
+    await cluster.sleep(130_000)
+    expect(cluster.running.map(({ node, parts }) => [node, parts.isBinaryOpen]).sort()).toEqual([[1, false], [2, true], [3, true]])
+    expect(await rowsOf(cluster, 2, "payments")).toEqual([])
+  })
+
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])("started together, all nodes go on with the newest schema (seed %i)", async (seed) => {
+    const { cluster, start } = await restored(seed)
+    await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node))))
+    await cluster.sleep(5000)
+    await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
+    for (const node of [1, 2, 3]) expect(tablesOf(cluster, node)).toEqual(["orders", "payments", "t"])
+    expect(await rowsOf(cluster, 3, "orders", CONSISTENCY.all)).toEqual(["1 111"])
+  })
+})
+
+describe("a forced recovery", () => {
+  const recover = (cluster: SimulatedCluster, node: number, lost: number[], isDryRun = false) =>
+    cluster.wait(forceRecovery(cluster.node(node).parts, { lost: lost.map((one) => `10.0.0.${one}`), isDryRun }))
+
+  test("gives one survivor of three a working cluster, says what may be lost, and fences the others", async () => {
+    const { cluster, start } = await startOperated()
+    await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+    for (const node of [1, 2]) cluster.kill(node)
+    await cluster.sleep(5000)
+    const plan = await recover(cluster, 3, [1, 2], true)
+    expect(plan).toMatchObject({ survivors: ["10.0.0.3:7000"], keyspaces: [{ keyspace: "ks", allData: 0, quorumWrites: expect.closeTo(1) }] })
+    await expect(run(cluster, 3, "CREATE TABLE ks.more (k int PRIMARY KEY)")).rejects.toThrow("majority")
+    expect(await recover(cluster, 3, [1, 2])).toEqual({ ...plan, isDryRun: false })
+    await recover(cluster, 3, [1, 2])
+    await run(cluster, 3, "CREATE TABLE ks.more (k int PRIMARY KEY)")
+    await expect(cluster.wait(start(1))).rejects.toThrow("has left the cluster")
+    await cluster.wait(start(1, { onStaleData: "replace" }))
+    await operate(cluster, 3, "removenode", { host: "10.0.0.2" })
+    await untilMembers(cluster, 2)
+    expect(await rowsOf(cluster, 1, "t")).toEqual(["1 1"])
+  })
+
+  test("wins over the old majority, which was only cut off and has changed the schema", async () => {
+    const { cluster, restarts } = await startOperated({ nodes: 5 })
+    await cluster.sleep(5000)
+    cluster.partition([1, 2, 3], [4, 5])
+    await cluster.sleep(10_000)
+    for (const name of ["a", "b", "c", "d", "e", "f", "g", "h"]) await run(cluster, 1, `CREATE TABLE ks.${name} (k int PRIMARY KEY)`)
+    await recover(cluster, 5, [1, 2, 3])
+    await run(cluster, 4, "CREATE TABLE ks.ours (k int PRIMARY KEY)")
+    cluster.heal()
+    await cluster.sleep(15_000)
+    expect([1, 2, 3, 4, 5].map((node) => cluster.node(node).parts.admission.refusal?.why)).toEqual(["diverged", "diverged", "diverged", undefined, undefined])
+    expect([tablesOf(cluster, 4), tablesOf(cluster, 5), restarts]).toEqual([["ours", "t"], ["ours", "t"], []])
+  })
+
+  test("is refused while it is not needed", async () => {
+    const { cluster } = await startOperated({ nodes: 5 })
+    await cluster.sleep(5000)
+    await expect(recover(cluster, 5, [1])).rejects.toThrow("10.0.0.1:7000 is up")
+    await expect(recover(cluster, 5, [9])).rejects.toThrow("not the address or host id")
+    cluster.kill(1)
+    await cluster.sleep(5000)
+    await expect(recover(cluster, 5, [1])).rejects.toThrow("A majority of the voters is up")
+    for (const node of [2, 3]) cluster.kill(node)
+    await cluster.sleep(5000)
+    await expect(recover(cluster, 5, [1, 2])).rejects.toThrow("name them too: 10.0.0.3:7000")
+  })
+})

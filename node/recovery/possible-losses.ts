@@ -1,0 +1,31 @@
+// Which data may be gone with a set of nodes, keyspace by keyspace.
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { quorum } from "../../coordinator/cluster/consistency.ts"
+
+const RING = 2 ** 64
+
+/** Shares of the token ring, from 0 to 1. They do not overlap. */
+export interface KeyspaceLoss {
+  readonly keyspace: string
+  /** No replica is left. */
+  readonly allData: number
+  /** A replica is left, but a whole quorum is lost: writes acknowledged at QUORUM may be missing. */
+  readonly quorumWrites: number
+  /** Less than a quorum is lost: only writes acknowledged at a lower level, such as LOCAL_QUORUM, may be missing. */
+  readonly weakerWrites: number
+}
+
+export function possibleLosses(snapshot: Snapshot, lost: ReadonlySet<number>): KeyspaceLoss[] {
+  const isGone = (node: number): boolean => lost.has(node) || snapshot.nodes.get(node)?.lost !== undefined
+  return snapshot.schemaDescriptor.keyspaces.filter(({ tables }) => tables.length > 0).map(({ name }) => {
+    const loss = { keyspace: name, allData: 0, quorumWrites: 0, weakerWrites: 0 }
+    for (const { startHigh, startLow, endHigh, endLow, placement: { read } } of snapshot.ranges(name)) {
+      const size = (endHigh - startHigh) * 2 ** 32 + (endLow - startLow)
+      const gone = read.filter(isGone).length
+      if (gone === 0) continue
+      const kind = gone === read.length ? "allData" : gone >= quorum(read.length) ? "quorumWrites" : "weakerWrites"
+      loss[kind] += (size > 0 ? size : size + RING) / RING
+    }
+    return loss
+  })
+}
