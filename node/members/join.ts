@@ -110,9 +110,9 @@ export function answerJoins(host: Host): void {
   // One after the other, so that no two get the same number or tokens.
   let queue: Promise<void> = Promise.resolve()
   host.network.onAnonymous((bytes, reply) => {
-    const [kind, hostId] = decodeControl(bytes) ?? []
+    const [kind, hostId, hello] = decodeControl(bytes) ?? []
     if (kind === "member?") {
-      reply(encodeControl(memberAnswer(host, hostId)))
+      reply(encodeControl(memberAnswer(host, hostId, hello)))
       return
     }
     const question = readQuestion(bytes)
