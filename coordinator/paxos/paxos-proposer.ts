@@ -24,7 +24,8 @@
 // to oneself and an acceptance by oneself would each wait for the disk. The commit has a later ballot than all that was promised, so
 // that what others were about to propose is refused, as after a whole round. One sync before the answer covers all that was read.
 import {
-  CONSISTENCY, CasWriteUnknownError, type Consistency, ReadFailureError, ReadTimeoutError, RequestError, UnavailableError, WriteTimeoutError, casTimeout,
+  CONSISTENCY, CasWriteUnknownError, type Consistency, ReadFailureError, ReadTimeoutError, RequestError,
+  WriteTimeoutError, casTimeout,
 } from "../../cql/errors.ts"
 import type { CasRequest } from "../../cql/plan.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -39,10 +40,8 @@ import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { Coordinator } from "../requests/coordinator.ts"
 import { CAS_CONTENTION_MS, type CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, reportUnexpected } from "../requests/failure.ts"
-import { VERB } from "../requests/messages.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
-import type { Trace } from "../requests/trace.ts"
 import { ResponseWriter, digestResponse, replayResponse } from "../reads/read-response.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { RequestTable } from "../requests/request-table.ts"
@@ -53,16 +52,19 @@ import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
 import type { Attempt, Wish } from "./attempt.ts"
 import { type Ballot, ballotText, equalBallots, laterBallot } from "./ballot.ts"
 import { Ballots } from "./ballots.ts"
+import { Commits } from "./commits.ts"
 import { readOfferedRows } from "./offered-rows.ts"
 import { OwnProposals } from "./own-proposals.ts"
 import { PaxosQuestions } from "./paxos-questions.ts"
 import type { PaxosReplica } from "./paxos-replica.ts"
-import { commitMutation } from "./paxos-table.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
+import type { Reconciler } from "./stale-commit.ts"
 import { isAlone, mayOffer, ownedSince, participantsOf, placementOf, quorumOf } from "./voters.ts"
 import { andThen, completed, untilDurable, within } from "./waits.ts"
 
 const MAX_BACKOFF_MS = 100
+/** In one round. A replica whose clock is far ahead of this node's may forget a commit as soon as it gets it. */
+const MAX_REPAIRS = 16
 /** An offer needs this node's disk. When that takes longer, the others may decide without it. */
 const OWN_DISK_MS = 250
 const NO_UPDATE = Buffer.alloc(0)
@@ -90,7 +92,7 @@ export class PaxosProposer {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
   readonly #requests: RequestTable
-  readonly #writes: WritePath
+  readonly #commits: Commits
   readonly #coordinator: Coordinator
   readonly #replica: PaxosReplica
   readonly #timestamps: WriteTimestamps
@@ -99,13 +101,14 @@ export class PaxosProposer {
   readonly #ballots: Ballots
 
   constructor(
-    deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, writes: WritePath, coordinator: Coordinator, replica: PaxosReplica, timestamps: WriteTimestamps,
+    deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, writes: WritePath,
+    coordinator: Coordinator & Reconciler, replica: PaxosReplica, timestamps: WriteTimestamps,
   ) {
     this.#deps = deps
     this.#timestamps = timestamps
     this.#view = view
     this.#requests = requests
-    this.#writes = writes
+    this.#commits = new Commits(deps, view, writes, coordinator)
     this.#coordinator = coordinator
     this.#replica = replica
     this.#ballots = new Ballots(timestamps, view.self, deps.random.child("ballots"))
@@ -194,7 +197,7 @@ export class PaxosProposer {
 
   /** All in one step. Null: it takes rounds, since something is unfinished, or others have a vote by now. REQUIRES: isAlone. */
   #decideAlone(attempt: Attempt): Maybe<Decided | null> {
-    const { table, key, trace } = attempt
+    const { table, key } = attempt
     const heldBack = this.#replica.heldBack(table, key)
     if (heldBack !== null) {
       if (this.#deps.clock.monotonicMs() >= attempt.untilMs) throw casTimeout(attempt.serial, 0, 1, 0)
@@ -218,7 +221,7 @@ export class PaxosProposer {
         // From here on it may be applied, whatever fails.
         attempt.required = 1
         attempt.own.add(decided.proposal, 0)
-        const committing = this.#commit(table, key, decided.proposal, CONSISTENCY.one, trace)
+        const committing = this.#commits.commit(attempt, decided.proposal, CONSISTENCY.one)
         if (!isPromise(committing)) return decided
         return committing.then(() => decided, (error: unknown) => {
           this.#replica.holdBack(table, key)
@@ -281,8 +284,10 @@ export class PaxosProposer {
   }
 
   /** The commit leaves before the next attempt on the partition begins, which would otherwise find this one unfinished. */
-  #decided({ table, key, commit, trace }: Attempt, proposal: Proposal): Decided {
-    return { proposal, isAlone: false, commit: commit === null || proposal.update.length === 0 ? null : this.#commitOwn(table, key, proposal, commit, trace) }
+  #decided(attempt: Attempt, proposal: Proposal): Decided {
+    const level = proposal.update.length === 0 ? null : attempt.commit
+    const commit = level === null ? null : this.#commits.commitOwn(attempt, proposal, level)
+    return { proposal, isAlone: false, commit }
   }
 
   /** One ballot in one round trip. "Contended" by no other ballot: it takes a whole round. REQUIRES: mayOffer. */
@@ -295,7 +300,7 @@ export class PaxosProposer {
     try {
       const promise = await within(this.#requests, OWN_DISK_MS, tracing.run(trace, () => this.#replica.prepare(table, key, ballot)))
       if (promise === null) return NOT_OFFERED
-      if (!promise.promised) return { kind: "outrun", newest: promise.ballot as Ballot }
+      if (!promise.promised) return promise.ballot === null ? NOT_OFFERED : { kind: "outrun", newest: promise.ballot }
       if (isUnfinished(promise)) return NOT_OFFERED
       const { command, sink } = wish.read()
       const reading = tracing.run(trace, () => readOfferedRows(store, command))
@@ -319,11 +324,12 @@ export class PaxosProposer {
   async #round(attempt: Attempt, round: ProposerRound): Promise<LastEffect> {
     const since = ownedSince(this.#view, attempt)
     let effect = await this.#prepare(attempt, round)
-    for (;;) {
+    for (let repairs = 0; ; ) {
       switch (effect.kind) {
         case "repair":
+          if (++repairs > MAX_REPAIRS) return { kind: "contended", newest: round.ballot }
           attempt.trace?.event("Repairing replicas that missed the most recent commit")
-          if (!(await this.#repair(attempt, effect.commit, effect.nodes))) return { kind: "contended", newest: round.ballot }
+          if (!(await this.#commits.repair(attempt, effect))) return { kind: "contended", newest: round.ballot }
           effect = await this.#prepare(attempt, round)
           break
         case "ready": {
@@ -360,12 +366,15 @@ export class PaxosProposer {
   }
 
   /** A proposal that an earlier round left behind is decided: one of this attempt, or somebody else's. */
-  async #finished({ table, key, serial, own, trace }: Attempt, round: ProposerRound, effect: LastEffect & { readonly kind: "finished" }): Promise<LastEffect> {
+  async #finished(
+    attempt: Attempt, round: ProposerRound, effect: LastEffect & { readonly kind: "finished" },
+  ): Promise<LastEffect> {
+    const { serial, own, trace } = attempt
     if (own.has(effect.proposal)) return { kind: "decided", proposal: effect.proposal }
     own.areVoid()
     trace?.event(`Finishing incomplete paxos round ${ballotText(effect.proposal.ballot)}`)
     try {
-      await this.#commit(table, key, effect.proposal, quorumOf(serial), trace)
+      await this.#commits.commit(attempt, effect.proposal, quorumOf(serial))
       return effect
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
@@ -389,46 +398,5 @@ export class PaxosProposer {
       if (error instanceof ReadFailureError && error.failures.some(({ code }) => code === FAILURE.incompatibleSchema)) return false
       throw error
     }
-  }
-
-  /** Rejects with a WriteTimeoutError when too few replicas are up: "unavailable" would say that nothing has changed. */
-  async #commitOwn(table: TableSchema, key: Buffer, proposal: Proposal, consistency: Consistency, trace: Trace | null): Promise<void> {
-    try {
-      await this.#commit(table, key, proposal, consistency, trace)
-    } catch (error) {
-      if (!(error instanceof UnavailableError)) throw error
-      // Those who are up get it, for the others there are hints. Nobody waits.
-      this.#coordinator.write(table.keyspace, this.#commitMutation(table, key, proposal), 1, CONSISTENCY.any, "SIMPLE", { done: () => undefined }, proposal.epoch)
-      throw new WriteTimeoutError(consistency, error.alive, error.required, "SIMPLE")
-    }
-  }
-
-  #commit(table: TableSchema, key: Buffer, proposal: Proposal, consistency: Consistency, trace: Trace | null): Maybe<void> {
-    // It came before the DROP, and is void like everything else in the table.
-    if (this.#view.snapshot().schema.tableById(table.id) === null) return
-    const mutation = this.#commitMutation(table, key, proposal)
-    trace?.event(`Committing proposal ${ballotText(proposal.ballot)}`)
-    const write = (): Maybe<void> => completed((completion) => this.#coordinator.write(table.keyspace, mutation, 1, consistency, "SIMPLE", completion, proposal.epoch))
-    return this.#deps.router.tracing.run(trace, write)
-  }
-
-  /** True when all of them have the commit. */
-  async #repair({ table, key, trace }: Attempt, proposal: Proposal, nodes: readonly number[]): Promise<boolean> {
-    if (this.#view.snapshot().schema.tableById(table.id) === null) return false
-    const mutation = this.#commitMutation(table, key, proposal)
-    const tell = async (node: number): Promise<void> => completed((completion) => this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, proposal.epoch, node, completion))
-    const told = this.#deps.router.tracing.run(trace, () => nodes.map(tell))
-    try {
-      await Promise.all(told)
-      return true
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error
-      reportUnexpected(error, this.#deps.reportBug, "a conditional update that another left unfinished")
-      return false
-    }
-  }
-
-  #commitMutation(table: TableSchema, key: Buffer, proposal: Proposal): Buffer {
-    return commitMutation(this.#view.snapshot().schema, table, key, proposal, Math.floor(this.#deps.clock.nowMicros() / 1_000_000))
   }
 }

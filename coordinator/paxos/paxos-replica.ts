@@ -21,6 +21,7 @@ import { PartitionQueue, nameOf } from "../requests/partition-queue.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import { type AcceptorState, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, prepare, propose } from "./acceptor.ts"
 import { type Ballot, ballotText } from "./ballot.ts"
+import { isTooOld } from "./lifetimes.ts"
 import { readOfferedRows } from "./offered-rows.ts"
 import { type PaxosHead, readContent, readHead, readOffer, writeAccept, writePromise } from "./paxos-codec.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
@@ -58,6 +59,11 @@ export class PaxosReplica {
   prepare(table: TableSchema, key: Buffer, ballot: Ballot, isLate = never): Promise<PrepareAnswer> {
     const { trace } = this.#deps.router.tracing
     const step = (state: AcceptorState): Step<PrepareAnswer> => {
+      if (this.#isTooOld(table, ballot)) {
+        trace?.event(`Promise rejected; ballot ${ballotText(ballot)} is too old for this node's clock`)
+        const { promised, accepted, committed } = state
+        return { state, answer: { promised: false, ballot: promised, accepted, committed } }
+      }
       const stepped = prepare(state, ballot)
       trace?.event(stepped.answer.promised ? `Promising ballot ${ballotText(ballot)}` : `Promise rejected; a later ballot than ${ballotText(ballot)} has it`)
       if (stepped.state !== state) this.#recent.promised(ballot)
@@ -90,7 +96,8 @@ export class PaxosReplica {
     const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> => andThen(tracing.run(trace, () => readOfferedRows(store, command)), (rows) => {
       // A TRUNCATE may have begun while the offer waited for its turn, or for the disk.
       const isEmptied = voided.isEmptied(table.id) || isVoid(table.id, epoch, metadata.current())
-      const stepped = consider(state, offer, rows === null || isEmptied ? null : digestResponse(rows, table))
+      const isDeclined = isEmptied || this.#isTooOld(table, ballot)
+      const stepped = consider(state, offer, rows === null || isDeclined ? null : digestResponse(rows, table))
       if (stepped.state !== state) {
         trace?.event(`Promising ballot ${ballotText(ballot)}`)
         this.#timestamps.follow(ballot.micros)
@@ -144,6 +151,10 @@ export class PaxosReplica {
     await this.#queue.settled()
     const written = this.#written
     if (written !== null) await new Promise<void>((resolve) => this.#deps.store.onDurable(written, resolve))
+  }
+
+  #isTooOld(table: TableSchema, ballot: Ballot): boolean {
+    return isTooOld(table, ballot, this.#deps.clock.nowMicros() / 1e6)
   }
 
   #paxos(): TableSchema {
@@ -203,7 +214,12 @@ export class PaxosReplica {
       waiting = begun
       const behind = caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
       if (isPromise(behind)) await behind
-      const answer = await router.tracing.run(trace, () => work(this.#table(table, key, requiredEpoch), () => begun.isLate))
+      const isLate = (): boolean => {
+        // Again in the partition's turn: the range may have got other owners while the step waited.
+        this.#table(table, key, requiredEpoch)
+        return begun.isLate
+      }
+      const answer = await router.tracing.run(trace, () => work(this.#table(table, key, requiredEpoch), isLate))
       waiting = null
       trace?.end()
       if (!begun.end()) return

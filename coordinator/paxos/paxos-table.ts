@@ -5,7 +5,9 @@
 // proposal and the latest commit, in whatever order they are written; a commit's tombstones remove proposals up to it. So a
 // commit needs no read: it is one mutation with the user's update and this row's, applied as any write and kept as any hint.
 // The blob of a proposal is its mutation, which says its own size, and behind it its lineage.
-// Rows expire when nobody has touched the partition for a while, as in Cassandra.
+//
+// An update expires by when it was first proposed, not by when its cell is written (lifetimes.ts). Its ballot may live
+// longer, and still voids whatever was accepted before. It is then read as a proposal that changes nothing.
 import { MutationWriter } from "../../data/mutation.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
 import { ByteReader, ByteWriter, copyOf, readInt32, readUint32 } from "../../data/bytes.ts"
@@ -22,9 +24,12 @@ import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { Buffer, type Maybe, assert, isPromise } from "../../runtime/pure.ts"
 import { type AcceptorState, NO_STATE, type Proposal } from "./acceptor.ts"
 import { type Ballot, ballotOfUuid, laterBallot, writeBallotUuid } from "./ballot.ts"
+import { replayExpirySeconds, stateTtlSeconds, updateExpirySeconds } from "./lifetimes.ts"
 import { NAME_BYTES, readLineage, writeLineage } from "./lineage.ts"
 
-const MIN_TTL_SECONDS = 3 * 3600
+const NO_UPDATE = Buffer.alloc(0)
+/** Expiry times are unsigned 32-bit numbers. */
+const MAX_EXPIRY_SECONDS = 0xfffffffe
 const UUID_BYTES = 16
 const EPOCH_BYTES = 4
 /** What a mutation of the row takes at most beside its key and a proposal. */
@@ -71,18 +76,22 @@ export function loadState(store: LocalStore, paxos: TableSchema, table: TableSch
   const command: ReadCommand = {
     table: paxos, nowSeconds, target: { kind: "partition", token: tokenOf(key), key }, slices: [slice], reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
   }
-  const sink = new StateSink(paxos, nowSeconds, validFrom)
+  const sink = new StateSink(paxos, table, key, nowSeconds, validFrom)
   const reading = store.read(command, sink)
   return isPromise(reading) ? reading.then(() => sink.state) : sink.state
 }
 
 class StateSink implements RowSink {
   readonly #paxos: TableSchema
+  readonly #table: TableSchema
+  readonly #key: Buffer
   readonly #nowSeconds: number
   readonly #validFrom: number
   state = NO_STATE
 
-  constructor(paxos: TableSchema, nowSeconds: number, validFrom: number) {
+  constructor(paxos: TableSchema, table: TableSchema, key: Buffer, nowSeconds: number, validFrom: number) {
+    this.#key = key
+    this.#table = table
     this.#paxos = paxos
     this.#nowSeconds = nowSeconds
     this.#validFrom = validFrom
@@ -93,7 +102,8 @@ class StateSink implements RowSink {
   row(bytes: Uint8Array, from: number): boolean {
     assert(readFlatRow(flat, bytes as Buffer, from), "system.paxos has only single cells")
     const accepted = this.#proposal(bytes as Buffer, ACCEPTED)
-    const committed = this.#proposal(bytes as Buffer, COMMITTED)
+    const stored = this.#proposal(bytes as Buffer, COMMITTED)
+    const committed = stored?.update.length === 0 ? expiredCommit(stored, this.#key) : stored
     const settled = laterBallot(accepted?.ballot ?? null, committed?.ballot ?? null)
     this.state = { promised: laterBallot(this.#ballot(bytes as Buffer, PROMISED), settled), accepted: this.#valid(accepted), committed: this.#valid(committed), settled }
     return true
@@ -107,12 +117,16 @@ class StateSink implements RowSink {
     if (ballot === null) return null
     const blob = this.#liveCell(columns[0])
     const epoch = this.#liveCell(columns[2])
-    if (blob < 0 || epoch < 0) return null
+    if (epoch < 0) return null
+    const empty = { ballot, epoch: readInt32(bytes, flat.starts[epoch] as number), update: NO_UPDATE, lineage: [] }
+    if (blob < 0) return empty
     const from = flat.starts[blob] as number
     const reader = new ByteReader(bytes, from, flat.ends[blob])
     reader.skip(reader.remaining === 0 ? 0 : readUint32(bytes, from), "update")
     const update = copyOf(bytes, from, reader.at)
-    return { ballot, epoch: readInt32(bytes, flat.starts[epoch] as number), update, lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
+    const proposal = { ballot, epoch: empty.epoch, update, lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
+    // The cell may outlive the update: an earlier release wrote it, or gc_grace_seconds has been lowered since.
+    return this.#nowSeconds < updateExpirySeconds(this.#table, proposal) ? proposal : empty
   }
   #ballot(bytes: Buffer, name: string): Ballot | null {
     const cell = this.#liveCell(name)
@@ -124,6 +138,13 @@ class StateSink implements RowSink {
     if (cell < 0 || flat.kinds[cell] === CELL_KIND.tombstone) return -1
     return flat.kinds[cell] === CELL_KIND.plain || (flat.expiries[cell] as number) >>> 0 > this.#nowSeconds ? cell : -1
   }
+}
+
+/** Proposers send a commit's update on to replicas that lack it, so it has to remain a mutation: one of no table. */
+function expiredCommit({ ballot, epoch }: Proposal, key: Buffer): Proposal {
+  const writer = new MutationWriter(ROW_BYTES + key.length)
+  writer.begin(key, 0, key.length)
+  return { ballot, epoch, update: Buffer.from(writer.end()), lineage: [ballot.micros] }
 }
 
 /**
@@ -156,15 +177,16 @@ export class LatestProposals implements RowSink {
     if (live) this.live++
     const table = this.#tables.get(clustering.toString("hex"))
     if (table === undefined) return true
-    const sink = new StateSink(this.#paxos, this.#nowSeconds, 0)
+    const key = Buffer.from(this.last.key)
+    const sink = new StateSink(this.#paxos, table, key, this.#nowSeconds, 0)
     sink.row(bytes, from)
     // A commit has removed all proposals up to it.
     const { accepted, committed } = sink.state
     const latest = accepted ?? committed
     if (latest === null) return true
-    // It expires when the original does.
-    const seconds = Math.floor(latest.ballot.micros / 1e6)
-    this.mutations.push(acceptMutation(this.#paxos, table, Buffer.from(this.last.key), latest, seconds))
+    // Finishing an acceptance writes its update again, which for a commit is allowed only within the grace period.
+    const expirySeconds = (latest === committed ? replayExpirySeconds : updateExpirySeconds)(table, latest)
+    this.mutations.push(acceptMutation(this.#paxos, table, key, latest, this.#nowSeconds, expirySeconds))
     return true
   }
 }
@@ -175,6 +197,7 @@ class PaxosRow {
   readonly #ballot: Ballot
   readonly #nowSeconds: number
   readonly #ttlSeconds: number
+  readonly #expirySeconds: number
   /** The ballot, then of a proposal its epoch and its blob. */
   readonly #values: ByteWriter
 
@@ -182,7 +205,8 @@ class PaxosRow {
     this.#paxos = paxos
     this.#ballot = ballot
     this.#nowSeconds = nowSeconds
-    this.#ttlSeconds = Math.max(MIN_TTL_SECONDS, table.options.gcGraceSeconds)
+    this.#ttlSeconds = stateTtlSeconds(table)
+    this.#expirySeconds = Math.max(nowSeconds, Math.floor(ballot.micros / 1e6)) + this.#ttlSeconds
     const clustering = clusteringOf(table)
     flat.clear(clustering, 0, clustering.length)
     this.#values = new ByteWriter(UUID_BYTES + (proposal === null ? 0 : EPOCH_BYTES + proposal.update.length + NAME_BYTES * proposal.lineage.length))
@@ -194,28 +218,28 @@ class PaxosRow {
   }
 
   setBallot(name: string): void {
-    this.#set(name, this.#ttlSeconds, 0, UUID_BYTES)
+    this.#set(name, this.#expirySeconds, 0, UUID_BYTES)
   }
-  setProposal(columns: ProposalColumns): void {
-    this.#set(columns[0], this.#ttlSeconds, UUID_BYTES + EPOCH_BYTES, this.#values.length)
+  setProposal(columns: ProposalColumns, updateExpiresAt: number): void {
+    this.#set(columns[0], updateExpiresAt, UUID_BYTES + EPOCH_BYTES, this.#values.length)
     this.setBallot(columns[1])
-    this.#set(columns[2], this.#ttlSeconds, UUID_BYTES, UUID_BYTES + EPOCH_BYTES)
+    this.#set(columns[2], this.#expirySeconds, UUID_BYTES, UUID_BYTES + EPOCH_BYTES)
   }
   remove(columns: ProposalColumns): void {
-    for (const name of columns) this.#set(name, 0, 0, 0)
+    for (const name of columns) this.#set(name, null, 0, 0)
   }
 
-  /** Without a time to live: a tombstone. */
-  #set(name: string, ttlSeconds: number, from: number, to: number): void {
+  /** Without an expiry: a tombstone. */
+  #set(name: string, expirySeconds: number | null, from: number, to: number): void {
     const column = columnId(this.#paxos, name)
     const cell = flat.count++
     assert(cell === 0 || (flat.columns[cell - 1] as number) < column, "columns ascend")
     flat.columns[cell] = column
-    flat.kinds[cell] = ttlSeconds === 0 ? CELL_KIND.tombstone : CELL_KIND.expiring
+    flat.kinds[cell] = expirySeconds === null ? CELL_KIND.tombstone : CELL_KIND.expiring
     flat.highs[cell] = highOf(this.#ballot.micros)
     flat.lows[cell] = lowOf(this.#ballot.micros)
-    flat.ttls[cell] = ttlSeconds
-    flat.expiries[cell] = this.#nowSeconds + ttlSeconds
+    flat.ttls[cell] = expirySeconds === null ? 0 : this.#ttlSeconds
+    flat.expiries[cell] = Math.min(expirySeconds ?? this.#nowSeconds, MAX_EXPIRY_SECONDS)
     flat.sources[cell] = this.#values.buffer
     flat.starts[cell] = from
     flat.ends[cell] = to
@@ -240,17 +264,31 @@ export function promiseMutation(paxos: TableSchema, table: TableSchema, key: Buf
   return row.mutation(key)
 }
 
-export function acceptMutation(paxos: TableSchema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number): Buffer {
+export function acceptMutation(
+  paxos: TableSchema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number,
+  updateExpiresAt = updateExpirySeconds(table, proposal),
+): Buffer {
   const row = new PaxosRow(paxos, table, proposal.ballot, proposal, nowSeconds)
   row.setBallot(PROMISED)
-  row.setProposal(ACCEPTED)
+  row.setProposal(ACCEPTED, updateExpiresAt)
   return row.mutation(key)
 }
 
 /** The user's update, and that it is committed: one mutation. REQUIRES: the update is not empty. */
 export function commitMutation(schema: Schema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number): Buffer {
+  return commitRow(schema, table, proposal, nowSeconds).mutation(key, proposal.update)
+}
+
+/** Only that it is committed, for a replica that has got the rows in another way. */
+export function commitRecordMutation(
+  schema: Schema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number,
+): Buffer {
+  return commitRow(schema, table, proposal, nowSeconds).mutation(key)
+}
+
+function commitRow(schema: Schema, table: TableSchema, proposal: Proposal, nowSeconds: number): PaxosRow {
   const row = new PaxosRow(paxosTable(schema), table, proposal.ballot, proposal, nowSeconds)
-  row.setProposal(COMMITTED)
+  row.setProposal(COMMITTED, updateExpirySeconds(table, proposal))
   row.remove(ACCEPTED)
-  return row.mutation(key, proposal.update)
+  return row
 }

@@ -106,7 +106,8 @@ describe("a proposer", () => {
   test("does not finish what is committed or empty, and tells who missed the commit", () => {
     const at = round()
     at.prepared(1, { ...free, accepted: proposal(5, 2, "old"), committed: proposal(6, 2, "new") })
-    expect(at.prepared(2, { ...free, committed: proposal(4, 2, "older") })).toEqual({ kind: "repair", commit: proposal(6, 2, "new"), nodes: [2] })
+    expect(at.prepared(2, { ...free, committed: proposal(4, 2, "older") }))
+      .toEqual({ kind: "repair", commit: proposal(6, 2, "new"), nodes: [2], holders: [1] })
     expect(at.waiting, "who was told promises again: now the commit is on its disk").toEqual([2, 3])
     expect(at.prepared(2, { ...free, committed: proposal(6, 2, "new") })).toEqual({ kind: "ready" })
     const empty = round()

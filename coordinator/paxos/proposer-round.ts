@@ -15,8 +15,13 @@ import { type Ballot, isAfter, laterBallot } from "./ballot.ts"
 import { type PrepareAnswer, type Proposal, type ProposeAnswer, isUnfinished, proposalAfter } from "./acceptor.ts"
 
 export type Effect =
-  /** Tell these nodes the commit, then ask for promises again. */
-  | { readonly kind: "repair"; readonly commit: Proposal; readonly nodes: readonly number[] }
+  /** Tell these nodes the commit, then ask for promises again. `holders` have it. */
+  | {
+    readonly kind: "repair"
+    readonly commit: Proposal
+    readonly nodes: readonly number[]
+    readonly holders: readonly number[]
+  }
   | { readonly kind: "ready" }
   /** Propose to all participants. */
   | { readonly kind: "propose"; readonly proposal: Proposal }
@@ -111,7 +116,7 @@ export class ProposerRound {
     let accepted: Proposal | null = null
     for (const promise of this.#promises.values()) {
       if (promise.committed !== null && isAfter(promise.committed.ballot, committed?.ballot ?? null)) committed = promise.committed
-      if (promise.accepted !== null && isAfter(promise.accepted.ballot, accepted?.ballot ?? null)) accepted = promise.accepted
+      if (promise.accepted !== null && supersedes(promise.accepted, accepted)) accepted = promise.accepted
     }
     this.#committed = committed
     // Whoever proposed it first has seen to the last commit.
@@ -134,7 +139,7 @@ export class ProposerRound {
       this.#promises.delete(node)
       this.#answered.delete(node)
     }
-    return { kind: "repair", commit, nodes }
+    return { kind: "repair", commit, nodes, holders: [...this.#promises.keys()] }
   }
 
   #propose(proposal: Proposal, phase: "proposing" | "finishing"): Effect {
@@ -154,4 +159,10 @@ export class ProposerRound {
     this.#phase = "over"
     return { kind: "uncertain", proposal: this.#proposal as Proposal, accepted: this.#accepted, newest: this.#newest }
   }
+}
+
+/** Of two acceptances under one ballot, an empty one says that the update has expired (lifetimes.ts). */
+function supersedes(proposal: Proposal, other: Proposal | null): boolean {
+  if (other === null || isAfter(proposal.ballot, other.ballot)) return true
+  return proposal.ballot.micros === other.ballot.micros && proposal.update.length === 0
 }

@@ -1,0 +1,197 @@
+// Paxos state never brings back a row that a plain DELETE has removed, however it is copied, finished or sent again.
+import { expect, test, vi } from "vitest"
+import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
+import { loadState, paxosTable } from "../../coordinator/paxos/paxos-table.ts"
+import { tablesOf } from "../../data/mutation-updates.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { DiskError } from "../../runtime/disk.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { JOBS, operate, run, untilMembers } from "./members.ts"
+
+const DAY = 86_400
+const KEYS = Array.from({ length: 12 }, (_, k) => k)
+const { all, quorum, serial } = CONSISTENCY
+
+async function start(factor: number, graceSeconds = 10 * DAY): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({
+    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    configure: () => ({ tokensPerNode: 4 }),
+  })
+  const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
+  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
+  await run(cluster, 1, `CREATE TABLE ks.t (k int PRIMARY KEY, v int) WITH gc_grace_seconds = ${graceSeconds}`)
+  return cluster
+}
+
+async function pass(cluster: SimulatedCluster, seconds: number): Promise<void> {
+  cluster.simulation.scheduler.jump(seconds * 1e6)
+  await cluster.sleep(20_000)
+}
+
+async function purge(cluster: SimulatedCluster, nodes: readonly number[]): Promise<void> {
+  for (const node of nodes) await operate(cluster, node, "repair", { keyspace: "ks" })
+  await cluster.sleep(5000)
+  await compact(cluster, nodes)
+}
+
+async function compact(cluster: SimulatedCluster, nodes: readonly number[]): Promise<void> {
+  for (const node of nodes) {
+    for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+  }
+}
+
+async function found(cluster: SimulatedCluster, node: number, level: Consistency, keys = KEYS): Promise<string[]> {
+  const rows: string[] = []
+  for (const k of keys) rows.push(...(await run(cluster, node, `SELECT k, v FROM ks.t WHERE k = ${k}`, level)))
+  return rows
+}
+
+/** The nodes store steps of Paxos, but no write to ks.t, until the function returned is called. */
+function failCommits(cluster: SimulatedCluster, nodes: readonly number[]): () => void {
+  const { id } = cluster.table("ks", "t")
+  for (const { parts } of cluster.running) parts.hints.isEnabled = false
+  const spies = nodes.map((node) => {
+    const { store } = cluster.node(node)
+    const apply = store.apply.bind(store)
+    return vi.spyOn(store, "apply").mockImplementation((...words) => {
+      if (tablesOf(Buffer.from(words[0])).includes(id)) throw new DiskError("EIO", "log", "write")
+      return apply(...words)
+    })
+  })
+  return () => spies.forEach((spy) => spy.mockRestore())
+}
+
+test.each([
+  { factor: 3, grace: 10 * DAY, readsAfterJoin: true },
+  { factor: 3, grace: 1000, readsAfterJoin: false },
+  { factor: 1, grace: 1000, readsAfterJoin: false },
+])("a node joins after the DELETE: factor $factor, gc_grace_seconds $grace", async (given) => {
+  const { factor, grace, readsAfterJoin } = given
+  const cluster = await start(factor, grace)
+  for (const k of KEYS) await run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${k}, 1) IF NOT EXISTS`, all)
+  await cluster.sleep(2000)
+  for (const k of KEYS) await run(cluster, 1, `DELETE FROM ks.t WHERE k = ${k}`, all)
+  await pass(cluster, 0.5 * grace)
+  await cluster.restart(4)
+  await untilMembers(cluster, 4)
+  if (readsAfterJoin) expect(await found(cluster, 4, serial)).toEqual([])
+  await pass(cluster, 0.7 * grace)
+  await purge(cluster, [1, 2, 3, 4])
+  expect([await found(cluster, 4, serial), await found(cluster, 1, all)]).toEqual([[], []])
+})
+
+test("a proposal that is finished days later expires when it would have", async () => {
+  const cluster = await start(3)
+  const restore = failCommits(cluster, [1, 2, 3])
+  await expect(run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS")).rejects.toThrow("failed")
+  await cluster.sleep(2000)
+  restore()
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 0", all)
+  await pass(cluster, 5 * DAY)
+  // Node 3 misses the finishing round, and is sent its commit later.
+  cluster.kill(3)
+  await cluster.sleep(1000)
+  expect(await found(cluster, 1, serial, [0])).toEqual([])
+  await cluster.restart(3)
+  await pass(cluster, 7 * DAY)
+  await purge(cluster, [1, 2, 3])
+  cluster.kill(2)
+  await cluster.sleep(1000)
+  expect(await found(cluster, 3, serial, [0])).toEqual([])
+})
+
+test("the hints of a proposal that is finished days later are as old as the proposal", async () => {
+  const cluster = await start(3)
+  const restore = failCommits(cluster, [1, 2, 3])
+  await expect(run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS")).rejects.toThrow("failed")
+  await cluster.sleep(2000)
+  restore()
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 0", all)
+  await pass(cluster, 9 * DAY)
+  const { hints } = cluster.node(1).parts
+  Object.assign(hints, { isEnabled: true, isPaused: true })
+  cluster.kill(3)
+  await cluster.sleep(1000)
+  expect(await found(cluster, 1, serial, [0])).toEqual([])
+  expect(hints.pendingBytes(3)).toBeGreaterThan(0)
+  await cluster.restart(3)
+  await pass(cluster, 2 * DAY)
+  await purge(cluster, [1, 2, 3])
+  hints.isPaused = false
+  await cluster.sleep(5000)
+  expect([hints.pendingBytes(3), await found(cluster, 1, all, [0])]).toEqual([0, []])
+})
+
+test("a replica that missed commits older than gc_grace_seconds gets what they still mean", async () => {
+  const cluster = await start(3, 1000)
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 0)", all)
+  const restore = failCommits(cluster, [2, 3])
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS", CONSISTENCY.one)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1 IF EXISTS", CONSISTENCY.one)
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (2, 1) IF NOT EXISTS", CONSISTENCY.one)
+  await cluster.sleep(2000)
+  restore()
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 2", all)
+  // No repair has run, so nothing but Paxos brings the commits to the others.
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 0")
+  await pass(cluster, 2000)
+  await compact(cluster, [1, 2, 3])
+  cluster.kill(3)
+  await cluster.sleep(1000)
+  expect(await found(cluster, 2, serial, [0, 1, 2])).toEqual(["0 1"])
+  cluster.kill(1)
+  await cluster.sleep(1000)
+  expect(await found(cluster, 2, CONSISTENCY.one, [0, 1, 2])).toEqual(["0 1"])
+})
+
+test("a commit that is stored with too long a TTL expires with its update, and its ballot still counts", async () => {
+  const cluster = await start(3, 30 * DAY)
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS", all)
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 864000")
+  const { store, metadata, process } = cluster.node(1)
+  const stateAfter = (days: number) => loadState(
+    store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), Buffer.alloc(4),
+    Math.floor(process.clock.nowMicros() / 1e6) + days * DAY, 0,
+  )
+  const [before, after] = [(await stateAfter(9)).committed, (await stateAfter(11)).committed]
+  expect([before, after].map((commit) => commit && tablesOf(commit.update).length)).toEqual([1, 0])
+  expect(after?.ballot).toEqual(before?.ballot)
+})
+
+test.each([2, 3])("replicas disagree on whether a commit has expired; node %i coordinates", async (node) => {
+  const cluster = await start(3)
+  const restore = failCommits(cluster, [3])
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS")
+  await cluster.sleep(2000)
+  restore()
+  await pass(cluster, 9.5 * DAY)
+  cluster.kill(1)
+  cluster.node(3).process.clock.skewMicros = DAY * 1e6
+  await cluster.sleep(1000)
+  expect(await found(cluster, node, serial, [0])).toEqual(["0 1"])
+})
+
+test("a future ballot is remembered until its time has passed", async () => {
+  const cluster = await start(3)
+  cluster.node(3).process.clock.skewMicros = 30 * DAY * 1e6
+  await run(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (0, 0) IF NOT EXISTS", all)
+  cluster.kill(3)
+  await cluster.sleep(1000)
+  const { store, metadata, process } = cluster.node(1)
+  await cluster.wait(cluster.client(1).query("UPDATE ks.t SET v = 1 WHERE k = 0 IF v = 0", { consistency: quorum }))
+  const { promised } = await loadState(
+    store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), Buffer.alloc(4),
+    Math.floor(process.clock.nowMicros() / 1e6) + 20 * DAY, 0,
+  )
+  expect(promised?.micros).toBeGreaterThan(process.clock.nowMicros() + 29 * DAY * 1e6)
+})
+
+test("a coordinator whose clock is behind by more than the lifetime of Paxos state decides nothing", async () => {
+  const cluster = await start(3)
+  cluster.kill(3)
+  await cluster.restart(3)
+  cluster.node(3).process.clock.skewMicros = -20 * DAY * 1e6
+  const insert = run(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (0, 3) IF NOT EXISTS")
+  await expect(insert).rejects.toMatchObject({ writeType: "CAS" })
+  expect(await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS")).toEqual(["1"])
+})

@@ -1,0 +1,99 @@
+// Writes decided proposals: to all replicas, or to those that a round has found to lack the last commit.
+import { CONSISTENCY, type Consistency, RequestError, UnavailableError, WriteTimeoutError } from "../../cql/errors.ts"
+import type { Buffer, Maybe } from "../../runtime/pure.ts"
+import type { ClusterView } from "../cluster/cluster-view.ts"
+import type { Completion } from "../requests/coordinator.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { reportUnexpected } from "../requests/failure.ts"
+import { VERB } from "../requests/messages.ts"
+import type { WritePath } from "../writes/write-path.ts"
+import type { Proposal } from "./acceptor.ts"
+import type { Attempt } from "./attempt.ts"
+import { ballotText } from "./ballot.ts"
+import { proposedAtSeconds, replayExpirySeconds } from "./lifetimes.ts"
+import { commitMutation, commitRecordMutation } from "./paxos-table.ts"
+import type { Effect } from "./proposer-round.ts"
+import { type Reconciler, deletionsOf, repairRowsOf } from "./stale-commit.ts"
+import { completed } from "./waits.ts"
+
+type Repair = Extract<Effect, { readonly kind: "repair" }>
+
+export class Commits {
+  readonly #deps: CoordinatorDeps
+  readonly #view: ClusterView
+  readonly #writes: WritePath
+  readonly #reconciler: Reconciler
+
+  constructor(deps: CoordinatorDeps, view: ClusterView, writes: WritePath, reconciler: Reconciler) {
+    this.#deps = deps
+    this.#view = view
+    this.#writes = writes
+    this.#reconciler = reconciler
+  }
+
+  commit(attempt: Attempt, proposal: Proposal, consistency: Consistency): Maybe<void> {
+    const { table, trace } = attempt
+    // It came before the DROP, and is void like everything else in the table.
+    if (this.#view.snapshot().schema.tableById(table.id) === null) return
+    trace?.event(`Committing proposal ${ballotText(proposal.ballot)}`)
+    const write = (completion: Completion): void => this.#write(attempt, proposal, consistency, completion)
+    return this.#deps.router.tracing.run(trace, () => completed(write))
+  }
+
+  /** Rejects with a WriteTimeoutError when too few replicas are up: "unavailable" would say that nothing changed. */
+  async commitOwn(attempt: Attempt, proposal: Proposal, consistency: Consistency): Promise<void> {
+    try {
+      await this.commit(attempt, proposal, consistency)
+    } catch (error) {
+      if (!(error instanceof UnavailableError)) throw error
+      // Those who are up get it, for the others there are hints. Nobody waits.
+      this.#write(attempt, proposal, CONSISTENCY.any, { done: () => undefined })
+      throw new WriteTimeoutError(consistency, error.alive, error.required, "SIMPLE")
+    }
+  }
+
+  /** True when all of the nodes have the commit. */
+  async repair(attempt: Attempt, repair: Repair): Promise<boolean> {
+    const { table, key } = attempt
+    const { schema } = this.#view.snapshot()
+    if (schema.tableById(table.id) === null) return false
+    const nowSeconds = this.#nowSeconds()
+    try {
+      if (nowSeconds >= replayExpirySeconds(table, repair.commit)) await this.#repairStale(attempt, repair)
+      else await this.#send(attempt, repair, commitMutation(schema, table, key, repair.commit, nowSeconds))
+      return true
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error
+      reportUnexpected(error, this.#deps.reportBug, "a conditional update that another left unfinished")
+      return false
+    }
+  }
+
+  /** The record of the commit goes last: a replica that has it has the rows. */
+  async #repairStale(attempt: Attempt, repair: Repair): Promise<void> {
+    const { table, key } = attempt
+    const { commit, nodes, holders } = repair
+    const nowSeconds = this.#nowSeconds()
+    const record = commitRecordMutation(this.#view.snapshot().schema, table, key, commit, nowSeconds)
+    const deletions = deletionsOf(commit.update, key, nowSeconds)
+    if (deletions !== null) await this.#send(attempt, repair, deletions)
+    await repairRowsOf(this.#reconciler, table, key, commit.update, [...holders, ...nodes], nowSeconds)
+    await this.#send(attempt, repair, record)
+  }
+
+  async #send({ table, trace }: Attempt, { commit, nodes }: Repair, mutation: Buffer): Promise<void> {
+    const send = async (node: number): Promise<void> => completed((completion) =>
+      this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, commit.epoch, node, completion))
+    await Promise.all(this.#deps.router.tracing.run(trace, () => nodes.map(send)))
+  }
+
+  #write({ table, key }: Attempt, proposal: Proposal, consistency: Consistency, completion: Completion): void {
+    const mutation = commitMutation(this.#view.snapshot().schema, table, key, proposal, this.#nowSeconds())
+    const writtenAtSeconds = proposedAtSeconds(proposal)
+    this.#writes.replay(table.keyspace, mutation, consistency, "SIMPLE", completion, proposal.epoch, writtenAtSeconds)
+  }
+
+  #nowSeconds(): number {
+    return Math.floor(this.#deps.clock.nowMicros() / 1e6)
+  }
+}
