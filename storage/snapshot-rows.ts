@@ -4,7 +4,8 @@ import type { RangeTombstone } from "../data/row.ts"
 import { type RowMutation, RowMutations } from "../data/row-parts.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
 import type { TableSchema } from "../data/schema.ts"
-import { MIN_TOKEN } from "../data/token.ts"
+import { FULL_RANGE, MIN_TOKEN, rangeContains } from "../data/token.ts"
+import type { TokenRange } from "../data/topology.ts"
 import { BlockCache } from "./sstable/block-cache.ts"
 import { EVERY_ROW } from "./merge/partition-merge.ts"
 import type { PartitionCursor } from "./merge/partition-source.ts"
@@ -16,8 +17,18 @@ import type { SnapshotInfo } from "./directory/snapshots.ts"
 
 const CACHE_BYTES = 1 << 20
 
-/** `table`: the one that the mutations are for; `limitBytes`: the largest that it takes. Throws CorruptFileError, DiskError. */
-export function* mutationsOf(disk: Disk, folder: string, info: SnapshotInfo, table: TableSchema, limitBytes: number): Generator<RowMutation> {
+/**
+ * `table`: the one that the mutations are for; `limitBytes`: the largest that it takes; `ranges`: partitions outside
+ * them are skipped. Throws CorruptFileError, DiskError.
+ */
+export function* mutationsOf(
+  disk: Disk,
+  folder: string,
+  info: SnapshotInfo,
+  table: TableSchema,
+  limitBytes: number,
+  ranges: readonly TokenRange[] = [FULL_RANGE],
+): Generator<RowMutation> {
   // In another table the ids of dropped columns may be those of others.
   const hidden = info.table.id === table.id ? null : (resolveTable(info.table).dropped?.hidden ?? null)
   const mutations = new RowMutations(table.id, limitBytes, hidden)
@@ -25,7 +36,10 @@ export function* mutationsOf(disk: Disk, folder: string, info: SnapshotInfo, tab
     const sstable = SSTable.open(disk, number, sstablePath(folder, number), new BlockCache(CACHE_BYTES), null)
     try {
       const cursor = new SSTableCursor(sstable, table)
-      for (let found = cursor.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false); found; found = cursor.next()) yield* ofPartition(cursor, mutations)
+      for (let found = cursor.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false); found; found = cursor.next()) {
+        const isWanted = ranges.some((range) => rangeContains(range, cursor.tokenHigh, cursor.tokenLow))
+        if (isWanted) yield* ofPartition(cursor, mutations)
+      }
     } finally {
       sstable.retire()
     }

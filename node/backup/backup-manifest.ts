@@ -3,25 +3,44 @@
 //   backup.json                  BackupManifest; written last, so that a directory without it is no backup
 //   HOST-ID/TABLE-ID/N.sst       the SSTables of each node, without those of views and indexes
 //
-// What is bad about it: it holds every replica's copy, and nothing is shared between two backups.
+// Format 1 has the files of every node. Format 2 adds `gaps` and `ownedRanges`, and is written only when nodes are
+// missing, so that a release that would restore it without a warning refuses it.
+//
+// Drawbacks: it holds every replica's copy, and nothing is shared between two backups.
 import { existsSync, readFileSync } from "node:fs"
 import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
 import type { SnapshotInfo } from "../../storage/directory/snapshots.ts"
+import type { BackupGaps } from "./backup-gaps.ts"
+import type { BackupRange, BackupRing } from "./backup-ring.ts"
 
 export const BACKUP_FORMAT = 1
+export const PARTIAL_BACKUP_FORMAT = 2
 
 export interface BackupManifest {
   readonly format: number
   readonly takenAt: string
   readonly schema: SchemaDescriptor
   readonly roles: RolesDescriptor
-  readonly nodes: readonly { readonly hostId: string; readonly tables: readonly SnapshotInfo[] }[]
+  readonly nodes: readonly NodeFiles[]
+  /** Absent: the backup is complete. */
+  readonly gaps?: BackupGaps
+}
+
+export interface NodeFiles {
+  readonly hostId: string
+  readonly tables: readonly SnapshotInfo[]
+  /** If ranges were moving. The node's rows outside them are not restored: they had stopped receiving deletions. */
+  readonly ownedRanges?: readonly (BackupRange & { readonly keyspace: string })[]
 }
 
 /** What a node says of its part. */
-export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> & BackupManifest["nodes"][number] & { readonly members: readonly string[] }
+export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> & NodeFiles & {
+  readonly members: readonly string[]
+  /** If the backup is partial, and the node's release knows of that. */
+  readonly ring?: BackupRing
+}
 
 export function manifestPath(directory: string): string {
   return `${directory}/backup.json`
@@ -42,6 +61,8 @@ export function readManifest(directory: string): BackupManifest {
   const path = manifestPath(directory)
   if (!existsSync(path)) throw new Error(`${directory} is no complete backup: it has no backup.json`)
   const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
-  if (manifest.format !== BACKUP_FORMAT) throw new Error(`${path} has format ${manifest.format}; this release reads ${BACKUP_FORMAT}`)
+  if (manifest.format !== BACKUP_FORMAT && manifest.format !== PARTIAL_BACKUP_FORMAT) {
+    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${PARTIAL_BACKUP_FORMAT}`)
+  }
   return manifest
 }

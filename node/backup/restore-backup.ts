@@ -10,6 +10,8 @@ import type { JobStatus } from "../../coordinator/view-jobs/job-status.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { RowMutation } from "../../data/row-parts.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
+import { parseToken } from "../../data/token.ts"
+import type { Token } from "../../data/topology.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { mutationsOf } from "../../storage/snapshot-rows.ts"
@@ -59,7 +61,19 @@ export async function* verifyViews(target: Target, { schema }: BackupManifest): 
 
 function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<RowMutation> {
   const disk = new RealDisk()
-  for (const { folder, info } of partsOf(directory, nodes)) yield* mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES)
+  for (const node of nodes) {
+    for (const { folder, info } of partsOf(directory, [node])) {
+      const ranges = node.ownedRanges?.filter(({ keyspace }) => keyspace === info.table.keyspace)
+        .map(({ start, end }) => ({ start: manifestToken(start), end: manifestToken(end) }))
+      yield* mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES, ranges)
+    }
+  }
+}
+
+function manifestToken(text: string): Token {
+  const token = parseToken(text)
+  if (token === null) throw new Error(`Invalid token '${text}' in backup.json`)
+  return token
 }
 
 function* inRequests(mutations: Iterable<RowMutation>): Generator<Buffer> {

@@ -6,26 +6,39 @@
 // 4. The snapshots are fetched, and removed from the nodes.
 //
 // A node ends its hold by itself after some seconds. Then the snapshots may be of two moments, and the backup fails.
+//
+// Nodes that are down are left out, and the manifest records what may be missing. No step needs the metadata log.
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, writeFileSync } from "node:fs"
 import { open } from "node:fs/promises"
 import { dirname } from "node:path"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../nodetool/ask.ts"
-import { BACKUP_FORMAT, type BackupManifest, type NodeBackup, manifestPath, partsOf } from "./backup-manifest.ts"
+import { type BackupGaps, gapsOf, joined } from "./backup-gaps.ts"
+import {
+  BACKUP_FORMAT, type BackupManifest, type NodeBackup, type NodeFiles, PARTIAL_BACKUP_FORMAT, manifestPath, partsOf,
+} from "./backup-manifest.ts"
+import type { BackupRing, RingMember } from "./backup-ring.ts"
+import { reachableNodes } from "./reachable-nodes.ts"
 
 export interface BackupResult {
   readonly bytes: number
   /** How long clients had to wait, at most. */
   readonly heldMs: number
+  /** How many nodes' files it has. */
+  readonly nodes: number
+  /** Null: the backup is complete. */
+  readonly gaps: BackupGaps | null
 }
 
-/** `targets`: the admin ports of all nodes. Throws an Error for the user. */
-export async function takeBackup(targets: readonly Target[], directory: string): Promise<BackupResult> {
+/** `given`: the admin ports of all nodes that are up, at least. Throws an Error for the user. */
+export async function takeBackup(given: readonly Target[], directory: string): Promise<BackupResult> {
   if (existsSync(directory) && readdirSync(directory).length > 0) throw new Error(`${directory} is not empty`)
+  const { targets, isPartial } = await reachableNodes(given)
   // It will hold all data, and the hashes of all passwords.
   mkdirSync(directory, { recursive: true, mode: 0o700 })
-  const tag: Parameters = [["tag", `backup-${Date.now()}-${process.pid}`]]
+  const partial: Parameters = isPartial ? [["partial", ""]] : []
+  const tag: Parameters = [["tag", `backup-${Date.now()}-${process.pid}`], ...partial]
   const everywhere = (verb: string) => allEnded(targets.map((target) => askNode(target, verb, tag)))
   await everywhere("flush")
   try {
@@ -34,12 +47,15 @@ export async function takeBackup(targets: readonly Target[], directory: string):
     const parts = (await everywhere("backupsnapshot")) as unknown as [NodeBackup, ...NodeBackup[]]
     await everywhere("backuprelease")
     const heldMs = Date.now() - heldAtMs
-    checkWhole(parts)
+    checkOneCluster(parts, isPartial)
+    const ring = isPartial ? agreedRing(parts) : null
     const sizes = await allEnded(parts.map((part, index) => fetchPart(targets[index] as Target, tag, part, directory)))
     const [{ schema, roles }] = parts
-    const nodes = parts.map(({ hostId, tables }) => ({ hostId, tables }))
-    writeManifest(directory, { format: BACKUP_FORMAT, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes })
-    return { bytes: sizes.reduce((sum, size) => sum + size), heldMs }
+    const nodes = parts.map((part) => filesOf(part, ring))
+    const gaps = ring === null ? null : gapsOf(ring, parts.map(({ hostId }) => hostId))
+    const manifest = { format: BACKUP_FORMAT, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
+    writeManifest(directory, gaps === null ? manifest : { ...manifest, format: PARTIAL_BACKUP_FORMAT, gaps })
+    return { bytes: sizes.reduce((sum, size) => sum + size), heldMs, nodes: parts.length, gaps }
   } finally {
     for (const verb of ["backuprelease", "clearsnapshot"]) await everywhere(verb).catch(() => undefined)
   }
@@ -51,11 +67,29 @@ async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
   return Promise.all(work)
 }
 
-function checkWhole(parts: readonly NodeBackup[]): void {
-  const asked = parts.map(({ hostId }) => hostId).sort().join()
-  const other = parts.find(({ members }) => members.toSorted().join() !== asked)
+function checkOneCluster(parts: readonly NodeBackup[], isPartial: boolean): void {
+  const asked = parts.map(({ hostId }) => hostId)
+  const other = parts.find(({ members }) =>
+    !asked.every((hostId) => members.includes(hostId)) || (!isPartial && members.length !== asked.length))
   if (other !== undefined) throw new Error(`--hosts must name each of the ${other.members.length} nodes of one cluster once`)
   if (new Set(parts.map(({ schema }) => canonicalJson(schema))).size > 1) throw new Error("The schema was being changed: try again")
+}
+
+function agreedRing(parts: readonly NodeBackup[]): BackupRing {
+  const [ring, ...others] = parts.flatMap((part) => part.ring ?? [])
+  if (ring === undefined) throw new Error("A backup with nodes down requires at least one upgraded node that is up")
+  if (others.some((other) => canonicalJson(other) !== canonicalJson(ring))) {
+    throw new Error("The nodes disagree about who owns which ranges: try again")
+  }
+  return ring
+}
+
+function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeFiles {
+  if (ring?.isMoving !== true) return { hostId, tables }
+  const { node } = ring.members.find((member) => member.hostId === hostId) as RingMember
+  const ownedRanges = ring.keyspaces.flatMap(({ name, ranges }) =>
+    joined(ranges.filter(({ write }) => write.includes(node))).map((range) => ({ keyspace: name, ...range })))
+  return { hostId, tables, ownedRanges }
 }
 
 /** Resolves with its bytes, once they are on the disk. */

@@ -1,8 +1,11 @@
-// A node's steps of a backup (backup/take-backup.ts), each with the backup's `tag`.
+// A node's steps of a backup (backup/take-backup.ts), each with the backup's `tag`, and with `partial` when some nodes
+// are down.
+import { canonicalJson } from "../../data/canonical-json.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { checkSnapshotName } from "../../storage/directory/snapshots.ts"
 import type { NodeBackup } from "../backup/backup-manifest.ts"
+import { type BackupRing, backupRing } from "../backup/backup-ring.ts"
 import { OperationError } from "../admin/member-operations.ts"
 import type { NodeParts } from "../wire-node.ts"
 import { type Controls, storageOf, wholeNumber, withAllData } from "./control.ts"
@@ -18,7 +21,7 @@ export const BACKUP_CONTROLS: Controls = withAllData({
     const { protocol, ports: { clock } } = node
     checkSnapshotName(parameters.get("tag") ?? "")
     if (HOLDS.has(node)) throw new OperationError("Another backup is being taken")
-    checkSettled(node)
+    checkSettled(node, parameters)
     HOLDS.set(node, { tag: parameters.get("tag"), timer: clock.after(LONGEST_HOLD_MS, () => release(node)) })
     protocol.hold(true)
     while (protocol.hasRequests) {
@@ -28,7 +31,8 @@ export const BACKUP_CONTROLS: Controls = withAllData({
   },
   backupsnapshot: async (node, parameters) => {
     checkHeld(node, parameters)
-    checkSettled(node)
+    checkSettled(node, parameters)
+    const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
     const tag = parameters.get("tag") ?? ""
     const { schemaDescriptor: schema, roles, nodes } = node.metadata.current()
     const stored = schema.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view === null)
@@ -38,7 +42,9 @@ export const BACKUP_CONTROLS: Controls = withAllData({
     }
     if (stored.length > 0) await storageOf(node).snapshot(tag, stored.map(({ id }) => ({ id, createStatement: null })), { isFlushed: true })
     const tables = storageOf(node).listSnapshots().filter(({ name }) => name === tag)
-    return { hostId: node.identity.hostId, members: [...nodes.values()].map(({ hostId }) => hostId), schema, roles, tables } satisfies NodeBackup
+    const members = [...nodes.values()].map(({ hostId }) => hostId)
+    const part = { hostId: node.identity.hostId, members, schema, roles, tables }
+    return (ring === null ? part : { ...part, ring: unchanged(ring, node) }) satisfies NodeBackup
   },
   backuprelease: (node, parameters) => {
     checkHeld(node, parameters)
@@ -55,8 +61,17 @@ export const BACKUP_CONTROLS: Controls = withAllData({
   },
 })
 
-/** While ranges move a node has rows that it does not own, and that their owners may have deleted. */
-function checkSettled({ metadata }: NodeParts): void {
+function unchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
+  if (canonicalJson(ring) === canonicalJson(backupRing(metadata.current()))) return ring
+  throw new OperationError("Ownership changed during the snapshot: try again")
+}
+
+/**
+ * While ranges move a node has rows that it does not own, and that their owners may have deleted. With nodes down the
+ * move may never end, so a partial backup records what each node owns instead.
+ */
+function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): void {
+  if (parameters.has("partial")) return
   if (metadata.current().move !== null) throw new OperationError("Data is moving between nodes: take the backup when that is done")
 }
 

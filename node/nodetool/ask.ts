@@ -20,21 +20,37 @@ export function tableParameters(keyspace: string | undefined, tables: readonly s
 }
 
 export class UsageError extends Error {}
+/** The node did not answer. */
+export class UnreachableError extends Error {}
 
 /** Throws with the node's words when it refuses. By node:http: `fetch` alone takes as long to load as the rest of the command. */
-export async function askNode({ host, port }: Target, verb: string, parameters: Parameters, body?: Buffer): Promise<Record<string, unknown>> {
+export async function askNode(
+  { host, port }: Target,
+  verb: string,
+  parameters: Parameters,
+  body?: Buffer,
+  signal?: AbortSignal,
+): Promise<Record<string, unknown>> {
   const query = new URLSearchParams(parameters.map(([name, value]): [string, string] => [name, value]))
-  const { status, text } = await post({ host, port, path: `/operations/${verb}?${query.toString()}` }, body)
+  const { status, text } = await post({ host, port, path: `/operations/${verb}?${query.toString()}` }, body, signal)
   const answer = JSON.parse(text) as Record<string, unknown>
   if (status === 200) return answer
   throw answer["isUsage"] === true ? new UsageError(String(answer["error"])) : new Error(String(answer["error"]))
 }
 
-function post({ host, port, path }: Target & { readonly path: string }, body?: Buffer): Promise<{ readonly status: number; readonly text: string }> {
+function post(
+  { host, port, path }: Target & { readonly path: string },
+  body?: Buffer,
+  signal?: AbortSignal,
+): Promise<{ readonly status: number; readonly text: string }> {
   const token = process.env["BELVEDERE_ADMIN_TOKEN"]
   return new Promise((resolve, reject) => {
-    const refused = (error: Error): void => reject(new Error(`Failed to connect to '${host}:${port}' - ${error.message}`))
-    request({ host, port, path, method: "POST", headers: token === undefined ? {} : { authorization: `Bearer ${token}` } }, (response) => {
+    const refused = (error: Error): void => {
+      const reason = signal?.aborted === true ? "timed out" : error.message
+      reject(new UnreachableError(`Failed to connect to '${host}:${port}' - ${reason}`))
+    }
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
+    request({ host, port, path, method: "POST", headers, signal }, (response) => {
       const parts: Buffer[] = []
       response.on("data", (part: Buffer) => parts.push(part)).on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() })).on("error", refused)
     }).on("error", refused).end(body)

@@ -1,0 +1,87 @@
+// What a backup lacks when it could not reach all nodes, and the warning that says so.
+//
+// A write at QUORUM is on a majority of the replicas of its range. So the backup has every such write unless the
+// missing replicas are a majority. The same holds for LOCAL_QUORUM within each data centre.
+import type { BackupRange, BackupRing, RingKeyspace, RingMember, RingRange } from "./backup-ring.ts"
+
+/** For each keyspace and kind of gap. The manifest has all. */
+const PRINTED_RANGES = 20
+const RING_SIZE = 2 ** 64
+
+/** From worst to mildest. The keys are stored in the manifest. */
+const GAP_TEXTS = {
+  noReplica: "no replica was reached, so rows are missing",
+  quorum: "too few replicas were reached, so writes and deletions at QUORUM may be missing",
+  localQuorum: "too few replicas of a data centre were reached, so writes and deletions at LOCAL_QUORUM may be missing",
+} as const
+
+export type GapKind = keyof typeof GAP_TEXTS
+
+export interface IncompleteRange extends BackupRange {
+  readonly keyspace: string
+  readonly kind: GapKind
+}
+
+export interface BackupGaps {
+  readonly missingNodes: readonly Omit<RingMember, "node">[]
+  /** Empty: the backup has every write that was acknowledged at QUORUM or LOCAL_QUORUM. */
+  readonly incompleteRanges: readonly IncompleteRange[]
+}
+
+/** `reached`: the host ids of the nodes whose files are in the backup. */
+export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly string[]): BackupGaps {
+  const missing = members.filter(({ hostId }) => !reached.includes(hostId))
+  const incompleteRanges = keyspaces.flatMap((keyspace) => {
+    const kinds = keyspace.ranges.map((range) => kindOf(range, keyspace, members, missing))
+    return (Object.keys(GAP_TEXTS) as GapKind[]).flatMap((kind) =>
+      joined(keyspace.ranges.filter((_, index) => kinds[index] === kind))
+        .map((range) => ({ keyspace: keyspace.name, kind, ...range })))
+  })
+  const missingNodes = missing.map(({ hostId, address, dataCenter }) => ({ hostId, address, dataCenter }))
+  return { missingNodes, incompleteRanges }
+}
+
+/** Joins adjacent ranges. REQUIRES: they are in token order. */
+export function joined(ranges: readonly BackupRange[]): BackupRange[] {
+  const result: BackupRange[] = []
+  for (const { start, end } of ranges) {
+    result.push({ start: result.at(-1)?.end === start ? (result.pop() as BackupRange).start : start, end })
+  }
+  return result
+}
+
+/** The lines that both `backup` and `restore` print. */
+export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): string {
+  const lines = [`warning: the backup lacks the files of ${missingNodes.map(({ address }) => address).join(", ")}`]
+  for (const ranges of Map.groupBy(incompleteRanges, ({ keyspace, kind }) => `${keyspace} ${kind}`).values()) {
+    const { keyspace, kind } = ranges[0] as IncompleteRange
+    const percent = (100 * ranges.reduce((sum, range) => sum + shareOf(range), 0)).toPrecision(3)
+    lines.push(`warning: keyspace ${keyspace} is incomplete in ${percent}% of the ring: ${GAP_TEXTS[kind]}`)
+    lines.push(...ranges.slice(0, PRINTED_RANGES).map(({ start, end }) => `  (${start}, ${end}]`))
+    if (ranges.length > PRINTED_RANGES) lines.push(`  and ${ranges.length - PRINTED_RANGES} more: see backup.json`)
+  }
+  const where = incompleteRanges.length === 0 ? "it" : "in all other ranges it"
+  lines.push(`warning: ${where} has every write at QUORUM or LOCAL_QUORUM; writes at lower levels may be missing`)
+  return `${lines.join("\n")}\n`
+}
+
+function kindOf(
+  { read }: RingRange,
+  { isPerDataCenter }: RingKeyspace,
+  members: readonly RingMember[],
+  missing: readonly RingMember[],
+): GapKind | null {
+  const replicas = members.filter(({ node }) => read.includes(node))
+  const lacksMajority = (group: readonly RingMember[]): boolean =>
+    group.filter((replica) => missing.includes(replica)).length * 2 > group.length
+  // A range that has no replicas at all holds no data.
+  if (replicas.length > 0 && replicas.every((replica) => missing.includes(replica))) return "noReplica"
+  if (lacksMajority(replicas)) return "quorum"
+  const dataCenters = isPerDataCenter ? [...Map.groupBy(replicas, ({ dataCenter }) => dataCenter).values()] : []
+  return dataCenters.some(lacksMajority) ? "localQuorum" : null
+}
+
+function shareOf({ start, end }: BackupRange): number {
+  const width = BigInt.asUintN(64, BigInt(end) - BigInt(start))
+  return width === 0n ? 1 : Number(width) / RING_SIZE
+}
