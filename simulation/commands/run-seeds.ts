@@ -4,7 +4,6 @@ import { writeFileSync } from "node:fs"
 import { Command } from "commander"
 import { integer } from "../../node/integer-option.ts"
 import { minimise } from "../scenario/minimise.ts"
-import { type Scenario, parseScenario } from "../scenario/parse-scenario.ts"
 import type { RunResult } from "../scenario/scenario-run.ts"
 import type { SimulationResult } from "../scenario/simulate.ts"
 import { htmlTimeLine, textTimeLine } from "../scenario/time-line.ts"
@@ -19,9 +18,9 @@ export interface SeedOptions {
 
 export interface Subject {
   title(seed: number): string
-  /** Of the scenario's file. */
+  /** The scenario's file, or the operator's plan. */
   text(seed: number): string
-  run(scenario: Scenario, seed: number): Promise<RunResult | SimulationResult>
+  run(text: string, seed: number): Promise<RunResult | SimulationResult>
   /** Behind `belvedere`, without the seed. */
   readonly words: readonly string[]
 }
@@ -47,7 +46,7 @@ export async function runSeeds(subject: Subject, options: SeedOptions): Promise<
   for (let seed = options.seed; seed <= lastSeed; seed++) {
     const text = subject.text(seed)
     const title = subject.title(seed)
-    const result = await subject.run(parseScenario(text), seed)
+    const result = await subject.run(text, seed)
     if (result.failure === null) {
       say(`${title}: ok, ${figures(result)}`)
       if (seed === lastSeed) render(title, text, result, options)

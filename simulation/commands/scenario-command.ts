@@ -29,11 +29,11 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
   // A mistake in the last file is told before the first one runs.
   const texts = new Map(files.map((file) => [file, readScenario(file)]))
   const where = on === "simulator" ? [] : ["--on", on, ...(on === "containers" ? ["--image", image] : [])]
-  let run: Subject["run"] = simulate
+  let run: Subject["run"] = (text, seed) => simulate(parseScenario(text), seed)
   let isInterrupted = false
   if (on !== "simulator") {
     const interrupted = new Promise<void>((resolve) => onStopSignal(resolve)).then(() => (isInterrupted = true))
-    run = (scenario, seed) => runForReal(scenario, seed, { interrupted, ...(on === "containers" ? { image } : {}) })
+    run = (text, seed) => runForReal(parseScenario(text), seed, { interrupted, ...(on === "containers" ? { image } : {}) })
   }
   for (const [file, text] of texts) {
     const subject: Subject = { title: (seed) => `${file}, seed ${seed}`, text: () => text, run, words: ["scenario", file, ...where] }

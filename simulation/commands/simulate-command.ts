@@ -46,7 +46,7 @@ async function run(options: SimulateOptions): Promise<void> {
     const scenario = parseScenario(text(seed))
     return `seed ${seed}, ${scenario.steps[0]?.text.slice("load ".length)} on ${scenario.knobs.nodes} nodes`
   }
-  await runSeeds({ title, text, run: simulate, words: wordsOf(options) }, options)
+  await runSeeds({ title, text, run: (drawn, seed) => simulate(parseScenario(drawn), seed), words: wordsOf(options) }, options)
 }
 
 async function runOperatorSeeds(options: SimulateOptions): Promise<void> {

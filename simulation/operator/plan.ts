@@ -49,7 +49,6 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
   }
 }
 
-/** As comment lines of a scenario file. */
 export function planText(plan: Plan): string {
-  return Object.entries(plan).map(([name, value]) => `# ${name}=${String(value)}\n`).join("")
+  return Object.entries(plan).map(([name, value]) => `${name}=${String(value)}\n`).join("")
 }
