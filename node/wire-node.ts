@@ -45,7 +45,7 @@ import type { NodeNetwork } from "../runtime/network.ts"
 import { assert } from "../runtime/pure.ts"
 import { loadJavaParser } from "../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../runtime/real/quickjs-module.ts"
-import { takeAutoSnapshots } from "./admin/auto-snapshot.ts"
+import { snapshotBeforeCleanup, takeAutoSnapshots } from "./admin/auto-snapshot.ts"
 import { BugLog } from "./bug-log.ts"
 import { ChangeLog } from "./cdc/change-log.ts"
 import { DEFAULTS, type NodeConfig, settingRows } from "./settings/config.ts"
@@ -326,6 +326,9 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
     rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
     isLeader: () => metadata.isLeader, needsLeaver: () => metadata.needsLeaver, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
+    autoSnapshot: async (table, name) => {
+      if (config.autoSnapshot && operations !== undefined) await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
+    },
     owesViews: () => views.pending > 0,
     owes: async () => [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
   })
