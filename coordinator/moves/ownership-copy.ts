@@ -5,13 +5,15 @@ import type { Placement, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { paxosTable } from "../paxos/paxos-table.ts"
 import type { Checkpoint } from "./checkpoint.ts"
 import type { Sources } from "./copy-sources.ts"
+import { PageRetries } from "./page-retries.ts"
 import { copyProposals } from "./paxos-copy.ts"
 import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
-const PROPOSALS_TIMEOUT_MS = 30_000
+const RETRY_MS = 1000
 
 export interface OwnershipCopyPlan {
   /** For the log. */
@@ -74,17 +76,18 @@ export class OwnershipCopy {
     await this.#deps.durable()
   }
 
-  /** Rejects with the last error when the attempts have failed for PROPOSALS_TIMEOUT_MS. */
+  /** Rejects with StreamStalledError when the range fails again and again although its sources are up. */
   async #copyProposalsOf(keyspace: string, range: TokenRange, isWanted: () => boolean): Promise<void> {
-    const { clock } = this.#deps
-    for (let deadlineMs: number | null = null; isWanted(); await clock.sleep(WAIT_MS)) {
+    const { schema, nodes } = this.#plan.snapshot
+    const retries = new PageRetries(paxosTable(schema), range)
+    for (; isWanted(); await this.#deps.clock.sleep(RETRY_MS)) {
       const sources = (await this.#sources(keyspace, range, false)) ?? []
       try {
-        for (const source of sources) await copyProposals(this.#deps, this.#plan.snapshot.schema, keyspace, range, source)
+        for (const source of sources) await copyProposals(this.#deps, schema, keyspace, range, source)
         return
       } catch (error) {
-        deadlineMs ??= clock.monotonicMs() + PROPOSALS_TIMEOUT_MS
-        if (kindOfError(error) !== "expected" || clock.monotonicMs() >= deadlineMs) throw error
+        if (kindOfError(error) !== "expected") throw error
+        retries.failed(error, sources.map((node) => nodes.get(node)?.listenAddress ?? ""))
       }
     }
   }
