@@ -6,27 +6,33 @@
 // 3. A deletion gets at least the last clock given, so that it covers what was led here before it. A future
 //    time in one row, from a wrong clock, is not carried over to other rows.
 // 4. The result is an ordinary mutation. It is in this node's log before the next update of the partition reads.
+// 5. Only an owner has its shard. Ownership is checked when the update's turn comes, and again after its reads.
 //
 // What is added to was read at some metadata epoch, and the result belongs to it: a TRUNCATE since then makes it void.
 import { ByteReader } from "../../data/bytes.ts"
-import { asWritten, countOf, isCounterColumn, shardPath, shardValue } from "../../data/counters.ts"
+import { asWritten, countOf, isCounterColumn, shardValue } from "../../data/counters.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
-import { MutationWriter, mutationKey, visitMutation } from "../../data/mutation.ts"
+import { MutationWriter, mutationKey, mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
+import { decodeUpdates } from "../../data/mutation-parts.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { compareCellPlaces } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "../../data/row.ts"
-import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "../../data/row-format.ts"
-import type { Epoch, Schema, TableId, TableSchema } from "../../data/schema.ts"
+import { decodeRow } from "../../data/row-format.ts"
+import type { Epoch, Schema, TableSchema } from "../../data/schema.ts"
 import { compareInt64, highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 import { tokenOf } from "../../data/token.ts"
+import type { NodeId } from "../../runtime/network.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 import { PartitionQueue } from "../requests/partition-queue.ts"
 import type { CurrentTrace, Trace } from "../requests/trace.ts"
 import { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { LocalWrites } from "../writes/local-writes.ts"
+import { OwnShard } from "./own-shard.ts"
 
 export interface Resolved {
   readonly mutation: Buffer
@@ -34,72 +40,80 @@ export interface Resolved {
   readonly readAt: Epoch
 }
 
-interface Update {
-  readonly table: TableSchema
-  readonly deletion: Deletion | null
-  readonly tombstones: RangeTombstone[]
-  readonly rows: Row[]
-}
-
 export class CounterLeader {
   readonly #store: LocalStore
   readonly #metadata: ClusterMetadata
   readonly #local: LocalWrites
   readonly #tracing: CurrentTrace
-  readonly #path: Buffer
+  readonly #self: NodeId
+  readonly #own: OwnShard
   /** By key alone: a mutation may be of several tables. */
   readonly #queue = new PartitionQueue()
   /** The clocks given to shards, except those that a future time in their own row has pushed ahead. */
   readonly #clocks: WriteTimestamps
 
-  /** `process`: a random number that no earlier process of this node had. */
-  constructor({ store, metadata, clock, self, router }: CoordinatorDeps, local: LocalWrites, process: number) {
+  constructor(deps: CoordinatorDeps, local: LocalWrites) {
+    const { store, metadata, clock, self, router } = deps
     this.#store = store
     this.#metadata = metadata
     this.#local = local
     this.#clocks = new WriteTimestamps(clock)
     this.#tracing = router.tracing
-    this.#path = shardPath(self, process)
+    this.#self = self
+    this.#own = new OwnShard(deps)
   }
 
   /**
    * Applies the update here and resolves with what all replicas are to have. `mutation` is kept. REQUIRES: its tables are known. When its
    * turn comes and `isLate`, it rejects and has changed nothing: the client was told of a timeout, and may have asked again.
+   * Null: nothing has changed, because ownership or the shard has. The update must be routed again.
    */
-  lead(mutation: Buffer, isLate: () => boolean): Promise<Resolved> {
+  lead(mutation: Buffer, isLate: () => boolean): Promise<Resolved | null> {
     const { schema } = this.#metadata.current()
     const { trace } = this.#tracing
     trace?.event("Acquiring counter locks")
     return this.#queue.run(0, mutationKey(mutation), () => (isLate() ? Promise.reject(new Refusal(FAILURE.timeout)) : this.#apply(mutation, schema, trace)))
   }
 
-  async #apply(mutation: Buffer, schema: Schema, trace: Trace | null): Promise<Resolved> {
+  async #apply(mutation: Buffer, schema: Schema, trace: Trace | null): Promise<Resolved | null> {
+    if (!this.#owns(mutation, schema)) return null
+    const path = this.#own.path()
     const readAt = this.#metadata.current().epoch
     const key = Buffer.from(mutationKey(mutation))
     const writer = new MutationWriter(256)
     writer.begin(key, 0, key.length)
-    for (const update of updatesOf(mutation, schema)) {
+    for (const update of decodeUpdates(mutation)) {
+      const table = schema.tableById(update.table)
+      assert(table !== null, "the tables of a counter update are known")
       const rows: Row[] = []
-      for (const row of update.rows) rows.push(await this.#resolve(update.table, key, row, trace))
-      writer.beginUpdate(update.table.id)
+      for (const row of update.rows) rows.push(await this.#resolve(table, key, row, path, trace))
+      writer.beginUpdate(table.id)
       if (update.deletion !== null) writer.partitionDeletion(this.#deletion(update.deletion))
       for (const tombstone of update.tombstones) writer.rangeTombstone({ ...tombstone, deletion: this.#deletion(tombstone.deletion) })
       for (const row of rows) writer.row(row)
       writer.endUpdate()
     }
+    if (!this.#owns(mutation, schema) || this.#own.path() !== path) return null
     const resolved = Buffer.from(writer.end())
     await this.#tracing.run(trace, () => this.#local.apply(resolved, readAt, "client"))
     return { mutation: resolved, readAt }
   }
 
+  #owns(mutation: Buffer, schema: Schema): boolean {
+    const keyspace = schema.tableById(firstTable(mutation))?.keyspace ?? ""
+    const snapshot = this.#metadata.current()
+    const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+    return placement === LOCAL_PLACEMENT || placement.read.includes(this.#self)
+  }
+
   /** The row with this process's shards in place of what is to be added. */
-  async #resolve(table: TableSchema, key: Buffer, row: Row, trace: Trace | null): Promise<Row> {
+  async #resolve(table: TableSchema, key: Buffer, row: Row, path: Buffer, trace: Trace | null): Promise<Row> {
     const isDelta = (cell: Cell): boolean => cell.path === null && cell.kind !== CELL_KIND.tombstone && isCounterColumn(table.columnById[cell.column] ?? { type: { kind: "native", name: "int" } })
     if (!row.cells.some(isDelta)) {
       const complexDeletions = row.complexDeletions.map(({ column, deletion }) => ({ column, deletion: this.#deletion(deletion) }))
       return { ...row, deletion: row.deletion === null ? null : this.#deletion(row.deletion), complexDeletions }
     }
-    const existing = new ShardSink(row.isStatic, this.#path)
+    const existing = new ShardSink(row.isStatic, path)
     await this.#tracing.run(trace, () => this.#store.read(rowCommand(table, key, row), existing))
     const cells = row.cells.map((cell) => (isDelta(cell) ? this.#shard(cell, existing) : cell))
     return { ...row, cells: cells.toSorted(compareCellPlaces) }
@@ -120,26 +134,8 @@ export class CounterLeader {
     const before = shard === undefined ? null : asWritten(shard)
     const latest = before !== null && compareInt64(before.timestampHigh, before.timestampLow, delta.timestampHigh, delta.timestampLow) > 0 ? before : delta
     const value = shardValue(count, latest.timestampHigh, latest.timestampLow)
-    return { column: delta.column, path: this.#path, kind: CELL_KIND.plain, timestampHigh: highOf(micros), timestampLow: lowOf(micros), ttlSeconds: 0, expiresAt: 0, value }
+    return { column: delta.column, path: existing.path, kind: CELL_KIND.plain, timestampHigh: highOf(micros), timestampLow: lowOf(micros), ttlSeconds: 0, expiresAt: 0, value }
   }
-}
-
-function updatesOf(mutation: Buffer, schema: Schema): Update[] {
-  const updates: Update[] = []
-  visitMutation(new ByteReader(mutation), {
-    update(id: TableId, deletion): void {
-      const table = schema.tableById(id)
-      assert(table !== null, "the tables of a counter update are known")
-      updates.push({ table, deletion, tombstones: [], rows: [] })
-    },
-    item(bytes, from, to): void {
-      const update = updates.at(-1) as Update
-      const reader = new ByteReader(bytes, from, to)
-      if ((itemFlags(bytes, from) & FLAG.range) !== 0) update.tombstones.push(decodeRangeTombstone(reader))
-      else update.rows.push(decodeRow(reader))
-    },
-  })
-  return updates
 }
 
 function rowCommand(table: TableSchema, key: Buffer, row: Row): ReadCommand {
@@ -154,12 +150,12 @@ function rowCommand(table: TableSchema, key: Buffer, row: Row): ReadCommand {
 class ShardSink implements RowSink {
   readonly shards = new Map<number, Cell>()
   newestMicros = 0
+  readonly path: Buffer
   readonly #isStatic: boolean
-  readonly #path: Buffer
 
   constructor(isStatic: boolean, path: Buffer) {
     this.#isStatic = isStatic
-    this.#path = path
+    this.path = path
   }
 
   partition(_token: unknown, _key: Uint8Array, deletion: Deletion | null): void {
@@ -174,7 +170,7 @@ class ShardSink implements RowSink {
     this.#see(row.deletion)
     for (const { deletion } of row.complexDeletions) this.#see(deletion)
     for (const cell of row.cells) {
-      if (cell.path === null || !this.#path.equals(cell.path) || cell.value === null) continue
+      if (cell.path === null || !this.path.equals(cell.path) || cell.value === null) continue
       this.shards.set(cell.column, cell)
       this.newestMicros = Math.max(this.newestMicros, toNumber(cell.timestampHigh, cell.timestampLow))
     }

@@ -3,7 +3,8 @@
 //
 // 1. This node leads when it is a replica; otherwise the nearest replica that is up does, and gets the update with the
 //    consistency level (VERB.counterWrite).
-// 2. The leader resolves the update (counter-leader.ts) and writes the result to all replicas at the level.
+// 2. The leader resolves the update (counter-leader.ts) and writes the result to all replicas at the level. If it
+//    no longer owns the partition when the update's turn comes, it has added nothing and starts again at 1.
 // 3. Where a TRUNCATE has emptied the table since the leader read it, the result is void everywhere, and it is led once more.
 // 4. It answers with VERB.counterAck, or with the error (VERB.counterFailed). Nothing is sent twice: an update whose answer
 //    is lost may have been made, and the client is told of a timeout. A message that the network brings twice is taken once.
@@ -11,7 +12,7 @@
 //   counterWrite   u32 requiredEpoch, u8 consistency, mutation
 //   counterFailed  u8 kind (1 unavailable, 2 timeout, 3 failure), u16 required, u16 received or alive
 import { type Consistency, type RequestError, UnavailableError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
-import { requestErrorOf } from "../../cql/unexpected.ts"
+import { clientErrorOf, requestErrorOf } from "../../cql/unexpected.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -67,7 +68,7 @@ export class CounterWrites {
     this.#view = view
     this.#requests = requests
     this.#writes = writes
-    this.#leader = new CounterLeader(deps, new LocalWrites(deps), deps.random.child("counter shard").uint32())
+    this.#leader = new CounterLeader(deps, new LocalWrites(deps))
     this.#taken = new RequestsTaken(deps.clock)
     // A leader that cannot catch up answers nothing: nothing was added.
     deps.router.handle(VERB.counterWrite, afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, (message) => this.#receive(message), () => undefined))
@@ -85,12 +86,14 @@ export class CounterWrites {
     }
   }
 
-  #writeOne(keyspace: string, mutation: Buffer, consistency: Consistency, completion: Completion): void {
+  #writeOne(
+    keyspace: string, mutation: Buffer, consistency: Consistency, completion: Completion, isLate = never,
+  ): void {
     const view = this.#view
     const snapshot = view.snapshot()
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     if (placement === LOCAL_PLACEMENT || placement.read.includes(view.self)) {
-      this.#lead(keyspace, mutation, consistency, completion)
+      this.#lead(keyspace, mutation, consistency, completion, isLate)
       return
     }
     const required = view.requiredForWrite(keyspace, consistency)
@@ -140,6 +143,10 @@ export class CounterWrites {
     const { trace } = tracing
     this.#leader.lead(mutation, isLate).then(
       (resolved) => {
+        if (resolved === null) {
+          tracing.run(trace, () => this.#routeAgain(keyspace, mutation, consistency, completion, isLate))
+          return
+        }
         const written: Completion = {
           done: (error) => {
             const again = error === null ? this.#voided(mutation, resolved.readAt) : null
@@ -155,6 +162,15 @@ export class CounterWrites {
         completion.done(requestErrorOf(error) ?? this.#failure(consistency, FAILURE.unknown))
       },
     )
+  }
+
+  #routeAgain(keyspace: string, mutation: Buffer, level: Consistency, completion: Completion, isLate = never): void {
+    try {
+      if (isLate()) completion.done(new WriteTimeoutError(level, 0, 1, "COUNTER"))
+      else this.#writeOne(keyspace, mutation, level, completion, isLate)
+    } catch (error) {
+      completion.done(clientErrorOf(error))
+    }
   }
 
   /** What of an update a TRUNCATE or DROP since `readAt` has made void; null: nothing. */

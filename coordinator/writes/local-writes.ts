@@ -1,19 +1,28 @@
 // Writes to this node's own store. What a TRUNCATE or DROP has made void since a mutation was made is left out, whoever sent
 // it and however late it comes; the other tables' part of it is as good as ever.
+//
+// A replica refuses a write for a range that it has handed over, also a hint or a repair. The row would stay behind
+// the cleanup, get no deletions, and be back when the node owns the range again.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
+import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
 import type { ApplySource, LogPosition } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import { FAILURE, Refusal } from "../requests/failure.ts"
 
 /** Of a write that is made when it is applied: nothing can have made it void. */
 export const MADE_NOW: Epoch = 0xffffffff
 
 /** Of the time that a write has: the rest is for telling the client what has failed. */
 const VIEW_SHARE = 0.9
+
+/** Writes that another node has addressed to this one as an owner. */
+const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair"])
 
 /** Whether what was written to the table at `madeAt` is void by now. REQUIRES: the snapshot knows every table that was known then. */
 export function isVoid(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
@@ -53,6 +62,7 @@ export class LocalWrites {
     // Nothing is newer than what both knew.
     const good = madeAt >= snapshot.epoch ? mutation : keepUpdates(mutation, (table) => !isVoid(table, madeAt, snapshot))
     if (good === null) return false
+    if (madeAt < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(good, snapshot)
     // Rows that only change their owner are no changes.
     const captured = changes?.isOn === true && source !== "stream" ? changes.record(good) : undefined
     const applied: Maybe<LogPosition> = store.apply(good, source, derive, patienceMs)
@@ -73,6 +83,13 @@ export class LocalWrites {
     // Bound, since a closure would cost every call of this method a context.
     const apply = this.apply.bind(this, mutation, madeAt, source, patienceMs)
     return viewWaits.around(mutation, level, VIEW_SHARE * (patienceMs || timeouts.writeMs), apply)
+  }
+
+  #checkOwnership(mutation: Buffer, snapshot: Snapshot): void {
+    const keyspace = snapshot.schema.tableById(firstTable(mutation))?.keyspace ?? ""
+    const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
+    if (placement === LOCAL_PLACEMENT || placement.write.includes(this.#deps.self)) return
+    throw new Refusal(FAILURE.staleEpoch)
   }
 
   async #applyLater(mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs: number): Promise<boolean> {

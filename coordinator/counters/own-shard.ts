@@ -1,0 +1,45 @@
+// The name of the shard that this node adds to.
+//
+// A leader writes its shard's new total over the old one, so it must hold the shard's latest value. Whenever it might
+// not, it starts a new shard, and the old one keeps its value wherever that is. This is so after a start, which covers
+// a lost or restored disk, and after the node has gained a range: it may have owned that before, and what it copies
+// back may lack its last updates.
+import { shardPath } from "../../data/counters.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { Random } from "../../runtime/random.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+
+export class OwnShard {
+  readonly #self: NodeId
+  readonly #random: Random
+  #path: Buffer
+
+  constructor({ self, random, metadata }: CoordinatorDeps) {
+    this.#self = self
+    this.#random = random.child("counter shard")
+    this.#path = this.#newPath()
+    metadata.subscribe((snapshot, previous) => {
+      const keyspaces = [...snapshot.schema.keyspaces.keys()].filter((name) => previous.schema.keyspaces.has(name))
+      if (keyspaces.some((keyspace) => hasGainedRange(self, keyspace, previous, snapshot))) this.#path = this.#newPath()
+    })
+  }
+
+  /** The same object for as long as the shard is the same. */
+  path(): Buffer {
+    return this.#path
+  }
+
+  #newPath(): Buffer {
+    return shardPath(this.#self, this.#random.uint32())
+  }
+}
+
+function hasGainedRange(node: NodeId, keyspace: string, before: Snapshot, after: Snapshot): boolean {
+  if (before.placement(keyspace, 0, 0).since === after.placement(keyspace, 0, 0).since) return false
+  const isReadAt = (snapshot: Snapshot, high: number, low: number): boolean =>
+    snapshot.placement(keyspace, high, low).read.includes(node)
+  return [...before.ranges(keyspace), ...after.ranges(keyspace)]
+    .some(({ endHigh, endLow }) => isReadAt(after, endHigh, endLow) && !isReadAt(before, endHigh, endLow))
+}
