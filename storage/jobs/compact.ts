@@ -44,6 +44,8 @@ export interface CompactResult {
   readonly purged: PurgeResult | null
   /** At index n - 1: how many partitions were merged from n inputs. */
   readonly merged: readonly number[]
+  /** A cleanup has found nothing to remove, and has written nothing: the inputs stay. */
+  readonly isUnchanged?: true
 }
 
 declare module "../../runtime/jobs.ts" {
@@ -68,14 +70,18 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   let output: CompactionOutput | null = null
   try {
     const counting = pace.counting(disk)
-    const walk = new PartitionWalk(spec.inputs.map((path) => new SSTableCursor(open(counting, path), table)))
-    const purger = spec.purge === null ? null : new Purger(table, spec.purge, spec.purge.others.map((path) => open(disk, path)))
-    output = new CompactionOutput(disk, spec.output, writerOptions(spec.table, spec.partitionLimits), purger, table.dropped?.gone ?? null, spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten))
+    const inputs = spec.inputs.map((path) => open(counting, path))
+    const newWalk = (): PartitionWalk<SSTableCursor> => new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
     const isOwned = spec.owned === undefined ? null : (high: number, low: number) => spec.owned?.some((range) => rangeContains(range, high, low)) === true
-    const merged = await mergeAll(walk, table, output, isOwned, async () => {
+    const pause = async (): Promise<void> => {
       signal.throwIfAborted()
       await pace.rest()
-    })
+    }
+    // Rewriting would need as much free space as the inputs take, which a node that aborts a move may not have.
+    if (isOwned !== null && (await isAllOwned(newWalk(), isOwned, pause))) return { written: [], purged: null, merged: [], isUnchanged: true }
+    const purger = spec.purge === null ? null : new Purger(table, spec.purge, spec.purge.others.map((path) => open(disk, path)))
+    output = new CompactionOutput(disk, spec.output, writerOptions(spec.table, spec.partitionLimits), purger, table.dropped?.gone ?? null, spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten))
+    const merged = await mergeAll(newWalk(), table, output, isOwned, pause)
     return { written: await output.finish(), purged: purger?.result() ?? null, merged }
   } catch (error) {
     output?.abandon()
@@ -83,6 +89,17 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   } finally {
     for (const sstable of opened) sstable.retire()
   }
+}
+
+async function isAllOwned(
+  walk: PartitionWalk<SSTableCursor>, isOwned: (high: number, low: number) => boolean, pause: () => Promise<void>,
+): Promise<boolean> {
+  walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
+  for (let count = 1; walk.next(); count++) {
+    if (!isOwned(walk.tokenHigh, walk.tokenLow)) return false
+    if (count % PER_TURN === 0) await pause()
+  }
+  return true
 }
 
 async function mergeAll(

@@ -12,6 +12,7 @@
 //    before it leaves the inputs live and the outputs orphans, which the next start removes; after it the other way round.
 //
 // INVARIANT: an SSTable is an input of one compaction at most.
+import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { CompactionRecord, RunningCompaction } from "../../data/local-store.ts"
 import { toBigInt } from "../../data/timestamp.ts"
@@ -193,10 +194,16 @@ export class Compactor {
     try {
       while (this.#runningIn(table).length > 0) await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
       const owned = ownedNow()
+      let failure: unknown = null
       for (const one of this.#tablesOf(table)) {
-        if (this.#background.isClosed) return
-        await this.#begin(table, merge("cleanup", [one], { level: one.level, owned })).ended
+        if (this.#background.isClosed) break
+        // On a full disk, a later SSTable may make room for the next attempt at this one.
+        await this.#begin(table, merge("cleanup", [one], { level: one.level, owned })).ended.catch((error: unknown) => {
+          if (kindOfError(error) !== "expected") throw error
+          failure ??= error
+        })
       }
+      if (failure !== null) throw failure
     } finally {
       this.#reserved.delete(table)
       this.look(table)
@@ -339,7 +346,7 @@ export class Compactor {
         ...(choice.owned === undefined ? {} : { owned: choice.owned }), ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
       }
       const result = await unlessCleared(table, generation, jobs.run("compact", spec, this.#background.signal))
-      if (result === null) return
+      if (result === null || result.isUnchanged === true) return
       for (const { number, summary } of result.written) {
         for (const large of summary.largePartitions) events.largePartition?.(table.schema, sstablePath(directory, number), large)
       }
