@@ -10,8 +10,8 @@ import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 
-/** The first that keeps the rules for releases side by side (docs/formats.md). */
-const EARLIER = process.env["UPGRADE_FROM"] ?? "b4d5057"
+/** The latest release. */
+const EARLIER = process.env["UPGRADE_FROM"] ?? "2aff1fc"
 const PATIENT = { timeout: 120_000, interval: 200 }
 
 /** Returns its launcher. */
