@@ -126,12 +126,13 @@ export function beginning(move: Pick<Move, "kind" | "node" | "replaced" | "failu
 /**
  * No node may gain a range before it has cleaned up. Two kinds of new node are the only ones to gain anything, and need
  * not wait for that. One takes a dead node's place on the same rack, so that a whole rack can be replaced node by node.
- * The other joins after an abort, so that a node whose disk is too full to clean up does not block adding capacity.
+ * The other joins after an abort or while a cleanup fails, so that a full disk does not block adding capacity.
  */
 export function mayBegin({ move }: Ownership, dead: NodeDescriptor | undefined, heir: NodeDescriptor | null): boolean {
   if (move === null) return true
   if (move.step !== "clean" || heir === null) return false
-  return dead === undefined ? move.isAborted === true : dead.dataCenter === heir.dataCenter && dead.rack === heir.rack
+  if (dead !== undefined) return dead.dataCenter === heir.dataCenter && dead.rack === heir.rack
+  return move.isAborted === true || Object.keys(move.failures ?? {}).length > 0
 }
 
 function atStep({ failures: _, ...move }: Move, step: Move["step"], since: Epoch): Move {

@@ -15,6 +15,7 @@ import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
 import { StepFailure } from "./step-failure.ts"
+import { type DiskSpace, withinDiskSpace } from "./stream-space.ts"
 import type { CopierDeps, CopyFigures } from "./table-copy.ts"
 
 const LOOK_EVERY_MS = 400
@@ -33,6 +34,8 @@ export interface MoverOptions extends CopierDeps, MoveLeaderOptions, CleanupOpti
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
   readonly checkpoint: CheckpointFile
+  /** Absent: streams write until the disk refuses. */
+  readonly diskSpace?: () => DiskSpace
 }
 
 export class Mover {
@@ -92,6 +95,7 @@ export class Mover {
     const { move } = snapshot
     if (this.#options.isLeader()) this.#leader.lead(snapshot)
     if (move === null || this.#isStopped) return
+    this.#failure.observe(move)
     const step = `${move.epoch} ${move.step}`
     if (this.#step === step || move.done.includes(this.#options.self) || awaited(snapshot)?.includes(this.#options.self) !== true) return
     this.#step = step
@@ -156,7 +160,8 @@ export class Mover {
   }
 
   async #copyAll(plan: OwnershipCopyPlan): Promise<void> {
-    const copying = new OwnershipCopy(this.#options, plan)
+    const { diskSpace } = this.#options
+    const copying = new OwnershipCopy(diskSpace === undefined ? this.#options : withinDiskSpace(this.#options, diskSpace), plan)
     this.#copying = copying
     try {
       await copying.run()

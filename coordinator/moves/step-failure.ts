@@ -2,18 +2,22 @@
 // that waits for the move on any other node can show it.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move } from "../cluster/move.ts"
 import { tryToPropose } from "./move-leader.ts"
 
 /** A step is retried every second. Its failures are reported at most this often. */
 const REPORT_INTERVAL_MS = 60_000
+/** A live node that has not applied a step after this long cannot report why. */
+const APPLY_TIMEOUT_MS = 10_000
+const NOT_APPLIED = "The node is up but has not applied the cluster's latest metadata; its disk may be full"
 const MAX_REASON_LENGTH = 500
 
 export interface StepFailureOptions {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
   readonly clock: Clock
   readonly log: (line: string) => void
 }
@@ -21,6 +25,8 @@ export interface StepFailureOptions {
 export class StepFailure {
   readonly #options: StepFailureOptions
   #last: { readonly move: Move; readonly reason: string; readonly atMs: number } | null = null
+  /** The current step, and when this node first saw it. */
+  #seen = { since: 0, atMs: 0 }
 
   constructor(options: StepFailureOptions) {
     this.#options = options
@@ -28,11 +34,20 @@ export class StepFailure {
 
   /** By node, for the current step. This node's own reason is there even if its disk cannot store the metadata entry. */
   get reasons(): ReadonlyMap<NodeId, string> {
-    const { self, metadata } = this.#options
-    const { move } = metadata.current()
+    const { self, metadata, liveness, clock } = this.#options
+    const { move, nodes } = metadata.current()
     const reasons = new Map(Object.entries(move?.failures ?? {}).map(([node, reason]) => [Number(node), reason]))
     if (this.#last !== null && this.#last.move.since === move?.since) reasons.set(self, this.#last.reason)
+    if (this.#seen.since === move?.since && clock.monotonicMs() - this.#seen.atMs >= APPLY_TIMEOUT_MS) {
+      for (const { node, tokens } of nodes.values()) {
+        if (tokens.length > 0 && liveness.isAlive(node) && metadata.appliedEpoch(node) < move.since) reasons.set(node, NOT_APPLIED)
+      }
+    }
     return new Map([...reasons].filter(([node]) => move?.done.includes(node) === false))
+  }
+
+  observe({ since }: Move): void {
+    if (this.#seen.since !== since) this.#seen = { since, atMs: this.#options.clock.monotonicMs() }
   }
 
   failed(move: Move, title: string, error: Error): void {

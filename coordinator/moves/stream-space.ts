@@ -1,0 +1,59 @@
+// Stops a stream before it fills the disk. A node whose disk has no byte left can neither store the metadata entry that
+// aborts the movement, nor flush and remove what it has received.
+import type { CopierDeps } from "./table-copy.ts"
+
+/** The reserve is this part of the node's data, within the two bounds. */
+const RESERVE_RATIO = 0.01
+const MIN_RESERVE_BYTES = 64 << 10
+const MAX_RESERVE_BYTES = 1 << 30
+/** Clients write to the same disk, so it is measured again after a stream has written this much. */
+const MEASURE_EVERY_BYTES = 4 << 20
+
+export interface DiskSpace {
+  readonly freeBytes: number
+  readonly sstableBytes: number
+  /** They have yet to be flushed. */
+  readonly memtableBytes: number
+}
+
+export class StreamSpaceError extends Error {
+  override readonly name = "StreamSpaceError"
+}
+
+/** The same dependencies, whose writes throw StreamSpaceError instead of using up the reserve. */
+export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: () => DiskSpace): Deps {
+  const { files } = deps
+  let budgetBytes = 0
+  const claim = (bytes: number): void => {
+    if (bytes > budgetBytes) {
+      const { freeBytes, sstableBytes, memtableBytes } = measure()
+      const keptBytes = memtableBytes + Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
+      if (bytes > freeBytes - keptBytes) {
+        throw new StreamSpaceError(`not enough disk space: ${freeBytes} bytes are free, and ${keptBytes} are kept for flushes and metadata`)
+      }
+      budgetBytes = Math.min(freeBytes - keptBytes, bytes + MEASURE_EVERY_BYTES)
+    }
+    budgetBytes -= bytes
+  }
+  const guarded: Pick<CopierDeps, "beginCopy" | "files"> = {
+    beginCopy: () => {
+      const time = deps.beginCopy()
+      return {
+        isVoid: (table) => time.isVoid(table),
+        apply: (mutation) => {
+          // Once in the commit log, and once more when it is flushed.
+          claim(2 * mutation.length)
+          return time.apply(mutation)
+        },
+      }
+    },
+    files: files === null ? null : {
+      beginCopy: (table) => files.beginCopy(table),
+      ingest: async (table, rows) => {
+        claim(rows.reduce((sum, { memory }) => sum + memory.length, 0))
+        await files.ingest(table, rows)
+      },
+    },
+  }
+  return { ...deps, ...guarded }
+}
