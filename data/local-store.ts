@@ -317,5 +317,7 @@ export interface TableStats {
   readonly sstables: number
   /** By how many those over one token exceed what compaction would leave there. */
   readonly sstablesBehind: number
+  /** Unreadable SSTables that reads go without (disk_failure_policy best_effort). Unset: none. */
+  readonly filesAside?: number
   readonly diskBytes: number
 }
