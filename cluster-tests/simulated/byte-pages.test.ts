@@ -9,7 +9,7 @@ import { JOBS, operate, run } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 
 const FILE = "cluster-tests/simulated/byte-pages.test.ts"
-const SEEDS = 4
+const SEEDS = 5
 const WRITES = 150
 const QUERIES = 40
 const KEYS = 5
@@ -55,7 +55,8 @@ function query(random: Random): string {
 }
 
 async function createSchema(cluster: SimulatedCluster, factor: number, readRepair: string): Promise<void> {
-  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+  const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
+  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k int, a int, b int, s int static, v int, PRIMARY KEY (k, a, b)) "
     + `WITH CLUSTERING ORDER BY (a ASC, b DESC) AND read_repair = '${readRepair}'`)
   await run(cluster, 1, `CREATE TABLE ks.flat (k int PRIMARY KEY, v int) WITH read_repair = '${readRepair}'`)
@@ -63,6 +64,15 @@ async function createSchema(cluster: SimulatedCluster, factor: number, readRepai
   await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT k, a, b, v FROM ks.t "
     + "WHERE v IS NOT NULL AND k IS NOT NULL AND a IS NOT NULL AND b IS NOT NULL PRIMARY KEY (v, k, a, b)")
   await cluster.sleep(2000)
+}
+
+/** Node 3 answers without a byte limit, and the others know that it runs an older release. */
+function pretendOlderRelease(cluster: SimulatedCluster): void {
+  const { store } = cluster.node(3)
+  const read = store.read.bind(store)
+  store.read = (command, sink) => read(command, Object.assign(sink, { maxBytes: Infinity }))
+  const outdated = cluster.state.nodes.find(({ node }) => node === 3) ?? null
+  for (const node of [1, 2]) vi.spyOn(cluster.node(node).metadata, "outdatedMember").mockReturnValue(outdated)
 }
 
 /** Each write reaches one or two nodes, and its hints are lost. */
@@ -90,6 +100,7 @@ async function startDiverged(seed: number): Promise<Clusters> {
   }
   cluster.heal()
   await cluster.simulation.run(() => cluster.isWhole)
+  if (seed % 5 === 0) pretendOlderRelease(cluster)
   return { cluster, oracle, random }
 }
 

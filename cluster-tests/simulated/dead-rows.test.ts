@@ -2,6 +2,7 @@
 // be sent at all fails with a reason.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
+import { PageRetries } from "../../coordinator/moves/page-retries.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 
@@ -15,7 +16,8 @@ const DEAD_DATA: Readonly<Record<string, (number: number) => string>> = {
   "expired rows of one partition": (n) => `INSERT INTO ks.t (k, c, v) VALUES ('k', ${text(n)}, 1) USING TTL 1`,
   "expired partitions": (n) => `INSERT INTO ks.t (k, c, v) VALUES (${text(n)}, 'c', 1) USING TTL 1`,
   "row tombstones": (n) => `DELETE FROM ks.t WHERE k = 'k' AND c = ${text(n)}`,
-  "range tombstones of one partition": (n) => `DELETE FROM ks.t WHERE k = 'k' AND c > ${text(n)} AND c < ${text(n + 1)}`,
+  "range tombstones of one partition": (n) =>
+    `DELETE FROM ks.t WHERE k = 'k' AND c > ${text(n)} AND c < ${text(n + 1)}`,
   "range tombstones of many partitions": (n) => `DELETE FROM ks.t WHERE k = '${n}' AND c < ${text(n)}`,
   "partition tombstones": (n) => `DELETE FROM ks.t WHERE k = ${text(n)}`,
 }
@@ -25,7 +27,8 @@ async function start(nodes: number, factor: number, maxQueueBytes = MESSAGE_BYTE
     seed: 1, nodes, simulation: { ...JOBS, maxQueueBytes }, warned: () => undefined,
     configure: () => ({ maxHeldAnswerBytes: maxQueueBytes / 2, tokensPerNode: 1 }),
   })
-  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+  const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
+  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k text, c text, s int static, v int, PRIMARY KEY (k, c))")
   return cluster
 }
@@ -86,7 +89,8 @@ test("a page that holds only the static row of the previous page's partition doe
   // Rows so large that a page has only one.
   for (let k = 0; k < 70; k++) {
     const insert = `INSERT INTO ks.wide (k, c, s, v) VALUES (${k}, 0, 1, ?)`
-    await cluster.wait(cluster.client(1).query(insert, { consistency: CONSISTENCY.one, values: [Buffer.alloc(100_000)] }))
+    const options = { consistency: CONSISTENCY.one, values: [Buffer.alloc(100_000)] }
+    await cluster.wait(cluster.client(1).query(insert, options))
   }
   void cluster.startNode(2)
   await untilMembers(cluster, 2)
@@ -111,16 +115,28 @@ test("a row that is larger than any message fails reads and streams with the rea
   await expect(reading).rejects.toThrow(reason)
 })
 
-test("a stream waits for a source that is down, however long", async () => {
-  const cluster = await startWithEmptyReplica("row tombstones")
-  const { store } = cluster.node(1)
+test("a read succeeds beside an older release that could not send its answer", async () => {
+  const cluster = await start(2, 2)
+  await write(cluster, "row tombstones")
+  const { store } = cluster.node(2)
   const read = store.read.bind(store)
-  const reads = vi.spyOn(store, "read").mockImplementation(read)
-  const rebuilding = cluster.node(2).parts.mover.rebuild("ks", null)
+  store.read = (command, sink) => read(command, Object.assign(sink, { maxBytes: Infinity }))
+  vi.spyOn(cluster.node(1).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1] ?? null)
+  expect(await run(cluster, 1, "SELECT v FROM ks.t WHERE k = 'k'")).toEqual(["7"])
+})
+
+test("a join waits for a source that is down, however long", async () => {
+  const cluster = await start(1, 2)
+  await write(cluster, "row tombstones")
+  const reads = vi.spyOn(cluster.node(1).store, "read")
+  const retries = vi.spyOn(PageRetries.prototype, "failed")
+  void cluster.startNode(2)
   await cluster.simulation.run(() => reads.mock.calls.some(([{ table }]) => table.name === "t"))
   cluster.kill(1)
   await cluster.sleep(300_000)
   await cluster.restart(1)
-  expect(await cluster.wait(rebuilding)).toBe("done")
+  await untilMembers(cluster, 2)
   await expectEqualReplicas(cluster)
+  expect(new Set(retries.mock.results.map(({ type }) => type))).toEqual(new Set(["return"]))
+  retries.mockRestore()
 })

@@ -35,7 +35,7 @@ export function liveRows(partition: MergedPartition): number {
   return rows === 0 ? statics : rows
 }
 
-/** Hands on at most `limit` live rows; false when the sink had enough. `evenIfEmpty`: a cut follows, and refers to it. */
+/** Hands on at most `limit` live rows; false when the sink had enough. `evenIfEmpty`: a cut refers to it. */
 export function emitPartition(partition: MergedPartition, limit: number, sink: RowSink, evenIfEmpty = false): boolean {
   const isEmpty = partition.deletion === null && partition.tombstones.length === 0 && partition.rows.length === 0
   if (isEmpty && !evenIfEmpty) return true

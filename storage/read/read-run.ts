@@ -195,7 +195,8 @@ export class ReadRun {
   #isPast({ prefix, side }: Bound): boolean {
     const { table, reversed } = this.#command as ReadCommand
     const { placeBytes: bytes, placeAt: at } = this.#merge
-    const order = compareToBound(bytes, clusteringStart(at), clusteringEnd(bytes, at), prefix, side, table.compareClustering)
+    const end = clusteringEnd(bytes, at)
+    const order = compareToBound(bytes, clusteringStart(at), end, prefix, side, table.compareClustering)
     return reversed ? order < 0 : order > 0
   }
 

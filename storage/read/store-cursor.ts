@@ -1,5 +1,5 @@
-// A slow walk over a token range, a bounded number of rows at a time. Between two calls nothing is kept open but the place
-// that was reached, so that flushes and compactions go on; each call reads what is there then.
+// A slow walk over a token range, a bounded number of rows and bytes at a time. Between two calls nothing is kept open
+// but the place that was reached, so that flushes and compactions go on; each call reads what is there then.
 import { copyOf } from "../../data/bytes.ts"
 import type { CursorPosition, RowCursor, RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -10,16 +10,24 @@ import { MIN_TOKEN, equalTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { asBuffer } from "./read-run.ts"
 
+/** A step ends after this many bytes of rows, live or not, however few rows they are. */
+const BYTES_PER_STEP = 4 << 20
+
 type Read = (command: ReadCommand, sink: RowSink, isEnough: () => boolean) => Promise<void> | void
 
 /** Passes everything on and remembers how far it came. */
 class CountingSink implements RowSink {
   readonly #sink: RowSink
   #left: number
+  #bytes = 0
+  /** The key of the partition that the previous step ended in. */
+  readonly #resumed: Uint8Array | null
+  #isResumed = false
   #isStopped = false
   after: NonNullable<ReadCommand["after"]> | null = null
 
-  constructor(sink: RowSink, rows: number) {
+  constructor(sink: RowSink, rows: number, resumed: Uint8Array | null) {
+    this.#resumed = resumed
     this.#sink = sink
     this.#left = rows
   }
@@ -28,15 +36,19 @@ class CountingSink implements RowSink {
   }
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
     this.#left--
+    this.#isResumed = this.#resumed !== null && asBuffer(key).equals(this.#resumed)
     this.after = { token, key: copyOf(key, 0, key.length), clustering: null }
     this.#sink.partition(token, key, deletion)
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#left--
+    // Each step repeats the tombstones ahead of it. Counted again, they would leave room for only one row per step.
+    if (!this.#isResumed) this.#left--
     this.#sink.rangeTombstone(tombstone)
   }
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     this.#left--
+    this.#bytes += to - from
+    if (this.#bytes >= BYTES_PER_STEP) this.#left = 0
     const goesOn = this.#sink.row(bytes, from, to, live)
     const buffer = asBuffer(bytes)
     if (this.#left > 0 && goesOn) return true
@@ -76,7 +88,7 @@ export class StoreCursor implements RowCursor {
 
   async next(rows: number, sink: RowSink): Promise<boolean> {
     if (this.#isDone) return false
-    const counting = new CountingSink(sink, Math.max(rows, 1))
+    const counting = new CountingSink(sink, Math.max(rows, 1), this.#after?.key ?? null)
     const command: ReadCommand = {
       table: this.#table, nowSeconds: 0, target: { kind: "range", range: this.#range },
       slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: this.#after,
