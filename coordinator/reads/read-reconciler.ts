@@ -14,6 +14,7 @@ import { caughtUpOr } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Exchanges } from "./exchanges.ts"
+import { withFailedReplica } from "./failed-replica.ts"
 import { VERB } from "../requests/messages.ts"
 import type { Trace } from "../requests/trace.ts"
 import type { ExchangeListener, ReadExchange } from "./read-exchange.ts"
@@ -99,7 +100,10 @@ export class ReadReconciler {
       })
       if (error === null) return { exchange, epoch }
       exchange.release()
-      if (exchange.staleEpoch <= epoch) throw error
+      if (exchange.staleEpoch <= epoch) {
+        const silent = replicas.contacts.filter((node) => !exchange.answers.some((answer) => answer.node === node))
+        throw withFailedReplica(error, silent.find((node) => !exchange.waiting.includes(node)) ?? silent[0])
+      }
       await caughtUpOr(this.#deps, exchange.staleEpoch, error)
     }
   }
@@ -122,12 +126,13 @@ export class ReadReconciler {
       repairs.map(
         ({ node, mutation }) =>
           new Promise<void>((resolve, reject) => {
+            const fail = (error: RequestError): void => reject(withFailedReplica(error, node))
             const completion: Completion = {
               done: (error) => {
                 if (error === null) resolve()
-                else if (error instanceof WriteTimeoutError) reject(new ReadTimeoutError(consistency, replicas.required - 1, replicas.required, true))
-                else if (error instanceof WriteFailureError) reject(new ReadFailureError(consistency, replicas.required - 1, replicas.required, error.failures, true))
-                else reject(error)
+                else if (error instanceof WriteTimeoutError) fail(new ReadTimeoutError(consistency, replicas.required - 1, replicas.required, true))
+                else if (error instanceof WriteFailureError) fail(new ReadFailureError(consistency, replicas.required - 1, replicas.required, error.failures, true))
+                else fail(error)
               },
             }
             this.#writes.deliver(VERB.readRepair, command.table.keyspace, mutation, readAt, node, completion)

@@ -5,6 +5,7 @@
 //                           u32 bytes (at most: that many)
 //
 // Who asks for no leaves wants to know of the writes alone.
+// The answer's flag 1 says that the asker's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's.
 // The flag `slow` asks for a walk that leaves most of the time to others.
 //
 // Whoever asks chooses the cut: what died before it may have been purged by any of them (data/range-digest.ts). That holds while no clock has passed
@@ -37,6 +38,7 @@ const SHORT_PATIENCE_MS = 5000
 const LOOK_EVERY_MS = 500
 const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4 } as const
 const SLOW = 1
+const ASKER_AHEAD = 1
 /** A slow walk rests so many times as long as it works. */
 const REST = 9
 const MOST_BYTES = 0xffffffff
@@ -49,7 +51,14 @@ export interface DigestQuestion {
 }
 
 /** `writes`: another text when the table has been written since. `late`: a clock is too far ahead. `tooLarge`: the range takes too long to read. `silent`: no answer; the node may be down. */
-export type DigestAnswer = { readonly kind: "digests"; readonly digests: readonly LeafDigest[]; readonly writes: string } | { readonly kind: Exclude<keyof typeof STATUS, "digests"> | "silent" }
+export type DigestAnswer =
+  | {
+    readonly kind: "digests"
+    readonly digests: readonly LeafDigest[]
+    readonly writes: string
+    readonly isAskerAhead?: boolean
+  }
+  | { readonly kind: Exclude<keyof typeof STATUS, "digests"> | "silent" }
 
 export interface DigestExchangeOptions {
   readonly self: NodeId
@@ -159,7 +168,8 @@ export class DigestExchange {
   async #digest({ table, range, leaves, isSlow }: DigestQuestion, { now, cut }: Times, patienceMs: number): Promise<DigestAnswer> {
     const { clock, reportBug, writesOf } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
-    if (leaves === 0) return { kind: "digests", digests: [], writes }
+    const isAskerAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
+    if (leaves === 0) return { kind: "digests", digests: [], writes, isAskerAhead }
     // What was counted must be seen.
     await this.#options.writesSettled()
     try {
@@ -195,7 +205,8 @@ export class DigestExchange {
 
   #answer(to: NodeId, requestId: number, answer: DigestAnswer): void {
     const { router } = this.#options
-    const out = router.begin(VERB.repairDigestAnswer, 0, requestId)
+    const flags = answer.kind === "digests" && answer.isAskerAhead === true ? ASKER_AHEAD : 0
+    const out = router.begin(VERB.repairDigestAnswer, flags, requestId)
     out.uint8(answer.kind === "silent" ? STATUS.failed : STATUS[answer.kind])
     if (answer.kind === "digests") {
       for (const part of answer.writes.split(":")) out.uint32(Number(part) >>> 0)
@@ -209,7 +220,7 @@ export class DigestExchange {
     router.send(to, LANE.bulk)
   }
 
-  #answered({ requestId, bytes, at }: Message): void {
+  #answered({ requestId, flags, bytes, at }: Message): void {
     const settle = this.#asked.get(requestId)
     if (settle === undefined) return
     const reader = new ByteReader(bytes, at)
@@ -223,6 +234,6 @@ export class DigestExchange {
     while (reader.remaining > 0) {
       digests.push({ leaf: reader.uint16("leaf"), digest: Buffer.from(reader.bytes(16, "digest")), rows: reader.uint32("rows"), bytes: reader.uint32("bytes") })
     }
-    settle({ kind: "digests", digests, writes })
+    settle({ kind: "digests", digests, writes, isAskerAhead: (flags & ASKER_AHEAD) !== 0 })
   }
 }

@@ -15,6 +15,7 @@ import type { TokenRange } from "../../data/topology.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
+import { failedReplicaOf } from "../reads/failed-replica.ts"
 import type { ReadPosition } from "../reads/read-position.ts"
 import { ScanPage } from "../reads/scan-page.ts"
 import type { DigestAnswer, DigestExchange } from "./digest-exchange.ts"
@@ -30,6 +31,13 @@ const PARTS = 16
 /** A repair cannot go on. Nothing is wrong with what it has done. */
 export class RepairError extends Error {
   override readonly name = "RepairError"
+  /** The replica that made it fail, if one did: the others may still be repaired without it. */
+  readonly replica: NodeId | null
+
+  constructor(message: string, replica: NodeId | null = null) {
+    super(message)
+    this.replica = replica
+  }
 }
 
 export interface RangeRepairOptions {
@@ -105,17 +113,19 @@ class RangeRepair {
       const found = answers.map((answer) => (answer.kind === "digests" ? answer.digests : null)).filter((digests) => digests !== null)
       if (found.length === answers.length) return found
       if (answers.some(({ kind }) => kind === "tooLarge")) return null
-      if (attempt === ATTEMPTS) throw new RepairError(this.#complaint(answers))
+      if (attempt === ATTEMPTS) throw this.#failure(answers)
       await this.#options.clock.sleep(RETRY_MS)
     }
   }
 
-  #complaint(answers: readonly DigestAnswer[]): string {
+  #failure(answers: readonly DigestAnswer[]): RepairError {
     const index = answers.findIndex(({ kind }) => kind !== "digests")
-    const address = addressOf(this.#options.metadata.current(), this.#task.replicas[index] as NodeId)
+    const node = this.#task.replicas[index] as NodeId
+    const address = addressOf(this.#options.metadata.current(), node)
     const { kind } = answers[index] as DigestAnswer
-    if (kind === "late") return `The clock of ${address} is minutes ahead of this node's`
-    return kind === "silent" ? `Did not get replies from all endpoints: ${address}` : `Validation failed in ${address}`
+    if (kind === "late") return new RepairError(`The clock of ${address} is minutes ahead of this node's`, node)
+    if (kind === "silent") return new RepairError(`Did not get replies from all endpoints: ${address}`, node)
+    return new RepairError(`Validation failed in ${address}`, node)
   }
 
   /** Throws RepairError when it makes no sense to go on. */
@@ -128,7 +138,7 @@ class RangeRepair {
     const { read } = snapshot.placement(table.keyspace, range.end.high, range.end.low)
     const isAnyMissed = read.length !== replicas.length && this.#task.isPartial !== true
     if (!replicas.every((node) => read.includes(node)) || isAnyMissed) throw new RepairError("The range has other owners by now")
-    for (const node of replicas) if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node))
+    for (const node of replicas) if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node), node)
   }
 
   async #reconcile({ range, rows, bytes }: Difference): Promise<number> {
@@ -158,7 +168,7 @@ class RangeRepair {
         return await work()
       } catch (error) {
         if (!(error instanceof RequestError)) throw error
-        if (attempt === ATTEMPTS) throw new RepairError(error.message)
+        if (attempt === ATTEMPTS) throw new RepairError(error.message, failedReplicaOf(error))
       }
       await this.#options.clock.sleep(RETRY_MS)
     }

@@ -3,6 +3,9 @@
 //
 // VERB.repaired:  u32 table, i64 start token, i64 end token, u32 at (seconds). It needs no answer. Versions: the transport's handshake fixes them. 1: this one.
 //
+// A record from the future was made by a wrong clock, or is seen by one. It is refused or forgotten, since it would put
+// off the next repair and let deletions be purged that no repair has seen.
+//
 // The file is written a little later: what a crash takes is repaired again.
 import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -68,7 +71,9 @@ export class RepairRecords {
 
   /** Seconds since 1970; 0: some of the range never was. */
   repairedAt(table: TableId, range: TokenRange): number {
-    return this.#tables.get(table)?.oldest(range) ?? 0
+    const ranges = this.#tables.get(table)
+    if (ranges?.forgetAfter(this.#latestSeconds()) === true) this.#saveSoon()
+    return ranges?.oldest(range) ?? 0
   }
 
   /** What died before this second, of all that this node has of the table, all replicas have heard of. 0: nobody knows. */
@@ -92,9 +97,20 @@ export class RepairRecords {
   }
 
   #note(table: TableId, range: TokenRange, at: number): void {
+    if (at > this.#latestSeconds()) return
     let ranges = this.#tables.get(table)
     if (ranges === undefined) this.#tables.set(table, (ranges = new RepairedRanges()))
+    ranges.forgetAfter(this.#latestSeconds())
     ranges.add(range, at)
+    this.#saveSoon()
+  }
+
+  /** The latest time that a record can truthfully have. */
+  #latestSeconds(): number {
+    return this.#options.clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
+  }
+
+  #saveSoon(): void {
     this.#timer ??= this.#options.clock.after(WRITE_AFTER_MS, () => this.#save())
   }
 

@@ -1,39 +1,50 @@
-// Repairs by itself, at a low rate, so that replicas have heard of every deletion before one of them purges it: each node the ranges of which it is the first
-// replica, those first that have waited longest.
+// Repairs by itself, at a low rate, so that replicas have heard of every deletion before one of them purges it. The
+// ranges that have waited longest go first. Repairs are incremental (repairs.ts) and slow (digest-exchange.ts).
 //
-// 1. A range is due when its last repair is a quarter of gc_grace_seconds old; it is to be done when that is half of it. What never was repaired is due
-//    an hour after the node's start.
-// 2. It is due at once when a member has gone since: what that one alone had may be missing on the new owners.
-// 3. It is repaired incrementally (repairs.ts) and slowly (digest-exchange.ts).
+// 1. A range is due when its last repair is a quarter of gc_grace_seconds old, and should be done by half of it. One
+//    that was never repaired is due an hour after the node's start. Its first live replica repairs it.
+// 2. The other replicas take over half an interval later: the first may be up and yet unable to repair.
+// 3. A range is due at once after a member has left or a replica has returned (replica-changes.ts).
+// 4. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
+//    once per interval. That is not recorded as a repair, so the range stays due.
 //
-// What it does not do: system keyspaces, tables with gc_grace_seconds = 0, and anything while a replica is down.
-import type { TableSchema } from "../../data/schema.ts"
+// It skips system keyspaces and tables with gc_grace_seconds = 0.
+import type { TableId, TableSchema } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
-import type { Clock, Timer } from "../../runtime/clock.ts"
-import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
-import { RepairError, type RepairSession } from "./range-repair.ts"
+import type { Timer } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { RepairError, type RepairSession, notAlive } from "./range-repair.ts"
 import type { RepairRecords } from "./repair-records.ts"
+import { RepairedRanges } from "./repaired-ranges.ts"
 import type { Repairs } from "./repairs.ts"
+import { ReplicaChanges, type ReplicaChangesOptions } from "./replica-changes.ts"
 
 const LOOK_EVERY_MS = 60_000
 const FIRST_AFTER_SECONDS = 3600
+/** The name under which attempts to take over from the first replica are noted. */
+const TAKEOVER = "takeover"
 
-export interface RepairScheduleOptions {
+export interface RepairScheduleOptions extends ReplicaChangesOptions {
   readonly repairs: Repairs
   readonly records: RepairRecords
-  readonly metadata: ClusterMetadata
-  readonly clock: Clock
   readonly log: (line: string) => void
   /** For tests: every range is due so often, from the start on. */
   readonly everySeconds?: number | undefined
 }
 
+interface Candidate {
+  readonly session: RepairSession
+  /** This node is the range's first replica, or stands in for it because it is down. */
+  readonly isFirst: boolean
+}
+
 export class RepairSchedule {
   readonly #options: RepairScheduleOptions
   readonly #startedMs: number
-  #members: readonly number[]
-  /** When it was noticed that a member has gone; 0: none has. */
-  #lossAtSeconds = 0
+  readonly #changes: ReplicaChanges
+  /** Repairs that were not recorded, by table and the replicas that took part: when they began, from `#startedMs`. */
+  readonly #unrecorded = new Map<TableId, Map<string, RepairedRanges>>()
   /** By table: what was logged since its last repair, so that it is not again. */
   readonly #told = new Map<number, Set<string>>()
   #timer: Timer | null = null
@@ -42,7 +53,7 @@ export class RepairSchedule {
   constructor(options: RepairScheduleOptions) {
     this.#options = options
     this.#startedMs = options.clock.monotonicMs()
-    this.#members = [...options.metadata.current().nodes.keys()]
+    this.#changes = new ReplicaChanges(options)
   }
 
   start(): void {
@@ -68,37 +79,115 @@ export class RepairSchedule {
 
   /** Everything that is due. */
   async #round(): Promise<void> {
-    const { repairs, metadata } = this.#options
+    const { self, repairs, records, metadata } = this.#options
     const snapshot = metadata.current()
-    if (this.#members.some((node) => !snapshot.nodes.has(node))) this.#lossAtSeconds = this.#nowSeconds()
-    this.#members = [...snapshot.nodes.keys()]
-    const due = repairs.sessions({ tables: scheduledTables(snapshot), isPrimary: true, range: null }).map((session) => ({ session, since: this.#dueSince(session) }))
-      .filter(({ since }) => since !== null).sort((a, b) => (a.since as number) - (b.since as number)).map(({ session }) => session)
-    for (const session of due) if (!this.#isStopped) await this.#repair(session)
-  }
-
-  async #repair(session: RepairSession): Promise<void> {
-    const { table } = session
-    try {
-      const mutations = await this.#options.repairs.repair(session, { isFull: false, isSlow: true })
-      if (mutations > 0) this.#options.log(`Scheduled repair of ${table.keyspace}.${table.name}: ${mutations} mutations sent to replicas that lacked them`)
-      this.#told.delete(table.id)
-    } catch (error) {
-      if (!(error instanceof RepairError)) throw error
-      this.#tellOnce(table, `put off: ${error.message}`)
+    this.#changes.update()
+    for (const id of this.#unrecorded.keys()) if (snapshot.schema.tableById(id) === null) this.#unrecorded.delete(id)
+    const tables = scheduledTables(snapshot)
+    const standsIn = ({ replicas }: RepairSession): boolean =>
+      replicas[0] !== self && replicas.find((node) => this.#changes.isUp(node)) === self
+    for (const isPrimary of [true, false]) {
+      const due = repairs.sessions({ tables, isPrimary, range: null })
+        .map((session) => ({ session, isFirst: isPrimary || standsIn(session) }))
+        .filter((candidate) => this.#isDue(candidate))
+        .map((one) => ({ ...one, at: records.repairedAt(one.session.table.id, one.session.range) }))
+        .sort((a, b) => a.at - b.at)
+      // Asked again: another replica may have repaired it meanwhile.
+      for (const candidate of due) if (!this.#isStopped && this.#isDue(candidate)) await this.#repair(candidate)
     }
   }
 
-  /** Seconds of its last repair, 0 when there was none; null: it is not due. */
-  #dueSince({ table, range }: RepairSession): number | null {
+  /** Among all replicas if possible, else among as many as possible. */
+  async #repair({ session, isFirst }: Candidate): Promise<void> {
+    const { table, replicas: all } = session
+    let replicas = all.filter((node) => this.#changes.isUp(node))
+    const down = all.find((node) => !replicas.includes(node))
+    if (down !== undefined) this.#tellOnce(table, `put off: ${notAlive(this.#options.metadata.current(), down)}`)
+    // One replica retries a failing repair in every round. Those that take over try once per interval.
+    if (!isFirst && !this.#hasReturned(session)) {
+      if (this.#wasTried(session, TAKEOVER)) return
+      this.#noteUnrecorded(session, TAKEOVER, this.#options.clock.monotonicMs())
+    }
+    while (replicas.length > 1 && !this.#wasTried(session, replicas.join())) {
+      try {
+        await this.#repairAmong(session, replicas)
+        return
+      } catch (error) {
+        if (!(error instanceof RepairError)) throw error
+        this.#tellOnce(table, `put off: ${error.message}`)
+        const { replica } = error
+        if (replica === null || !replicas.includes(replica)) return
+        replicas = replicas.filter((node) => node !== replica)
+      }
+    }
+  }
+
+  async #repairAmong(session: RepairSession, replicas: readonly NodeId[]): Promise<void> {
+    const { repairs, records, clock, log } = this.#options
+    const { table, range } = session
+    const isPartial = replicas.length < session.replicas.length
+    const [begunMs, begunSeconds] = [clock.monotonicMs(), this.#nowSeconds()]
+    const mutations = await repairs.repair({ table, range, replicas, isPartial }, { isFull: false, isSlow: true })
+    const what = `Scheduled repair of ${table.keyspace}.${table.name}`
+    const among = isPartial ? ` among ${replicas.length} of ${session.replicas.length} replicas` : ""
+    if (mutations > 0) log(`${what}${among}: ${mutations} mutations sent to replicas that lacked them`)
+    if (!isPartial && records.repairedAt(table.id, range) >= begunSeconds) this.#told.delete(table.id)
+    else this.#noteUnrecorded(session, replicas.join(), begunMs)
+  }
+
+  #isDue({ session, isFirst }: Candidate): boolean {
     const { records, clock, everySeconds } = this.#options
+    const { table, range } = session
     const at = records.repairedAt(table.id, range)
-    const { gcGraceSeconds } = table.options
-    if (at < this.#lossAtSeconds) return at
-    if (at === 0) return everySeconds !== undefined || clock.monotonicMs() - this.#startedMs >= Math.min(FIRST_AFTER_SECONDS, gcGraceSeconds / 4) * 1000 ? 0 : null
+    if (this.#hasReturned(session) || (isFirst && at < this.#secondsOf(this.#changes.lossAtMs))) return true
+    const interval = this.#intervalSeconds(table)
+    const delay = isFirst ? 0 : interval / 2
+    if (at === 0) {
+      const firstAfter = everySeconds === undefined ? Math.min(FIRST_AFTER_SECONDS, interval) : 0
+      return clock.monotonicMs() - this.#startedMs >= (firstAfter + delay) * 1000
+    }
     const age = this.#nowSeconds() - at
-    if (age > gcGraceSeconds / 2) this.#tellOnce(table, "is not done within half of gc_grace_seconds: run nodetool repair, or raise it")
-    return age >= (everySeconds ?? gcGraceSeconds / 4) ? at : null
+    if (age > table.options.gcGraceSeconds / 2) {
+      this.#tellOnce(table, "is not done within half of gc_grace_seconds: run nodetool repair, or raise it")
+    }
+    return age >= interval + delay
+  }
+
+  /**
+   * A replica has returned since the last repair, and this node is the first of those that stayed. The replica itself
+   * cannot be left to it, since it does not know how long it was away.
+   */
+  #hasReturned({ table, range, replicas }: RepairSession): boolean {
+    const at = this.#options.records.repairedAt(table.id, range)
+    const isBack = (node: NodeId): boolean => at < this.#secondsOf(this.#changes.returnedAtMs(node))
+    if (!replicas.some(isBack)) return false
+    return replicas.find((node) => this.#changes.isUp(node) && !isBack(node)) === this.#options.self
+  }
+
+  /** An unrecorded repair under this name began within the interval, and after the last change of the replicas. */
+  #wasTried({ table, range, replicas }: RepairSession, name: string): boolean {
+    const noted = this.#unrecorded.get(table.id)?.get(name)?.oldest(range) ?? 0
+    if (noted === 0) return false
+    const intervalBeganMs = this.#options.clock.monotonicMs() - 1000 * this.#intervalSeconds(table)
+    const changesMs = replicas.map((node) => this.#changes.returnedAtMs(node))
+    return this.#startedMs + noted >= Math.max(intervalBeganMs, this.#changes.lossAtMs, ...changesMs)
+  }
+
+  #noteUnrecorded({ table, range }: RepairSession, name: string, begunMs: number): void {
+    const byName = this.#unrecorded.get(table.id) ?? new Map<string, RepairedRanges>()
+    const ranges = byName.get(name) ?? new RepairedRanges()
+    ranges.add(range, Math.ceil(begunMs - this.#startedMs))
+    this.#unrecorded.set(table.id, byName.set(name, ranges))
+  }
+
+  #intervalSeconds({ options }: TableSchema): number {
+    return this.#options.everySeconds ?? options.gcGraceSeconds / 4
+  }
+
+  /** A monotonic time as the wall clock of now would have shown it. */
+  #secondsOf(monotonicMs: number): number {
+    const { clock } = this.#options
+    return Math.floor(clock.nowMicros() / 1e6 - (clock.monotonicMs() - monotonicMs) / 1000)
   }
 
   #tellOnce({ id, keyspace, name }: TableSchema, text: string): void {

@@ -56,6 +56,13 @@ export class RepairedRanges {
     this.#parts = parts
   }
 
+  /** Forgets the repairs that are dated after `at`. Returns whether there were any. */
+  forgetAfter(at: number): boolean {
+    if (this.#parts.every((part) => part.at <= at)) return false
+    this.#parts = this.#parts.filter((part) => part.at <= at)
+    return true
+  }
+
   /** When that part of the range was repaired that has waited longest; 0: some of it never was. */
   oldest(range: TokenRange): number {
     const { start, end } = partOf(range, 0)

@@ -13,6 +13,7 @@ import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { ringPieces } from "../cluster/ring-pieces.ts"
+import type { DigestAnswer } from "./digest-exchange.ts"
 import { rangeText } from "./repair-history.ts"
 import type { RepairRecords } from "./repair-records.ts"
 import { type RangeRepairOptions, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
@@ -90,16 +91,18 @@ export class Repairs {
 
   /** Resolves with the number of mutations that replicas got. Rejects with RepairError. */
   async repair(session: RepairSession, { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean }): Promise<number> {
-    if (session.isPartial === true) return this.run(session, isSlow)
-    const { clock, digests, records } = this.#options
+    const { self, clock, digests, records } = this.#options
     const { table, range, replicas } = session
-    const name = `${table.id} ${rangeText(range)}`
+    const name = `${table.id} ${rangeText(range)} ${replicas.join()}`
     const at = Math.floor(clock.nowMicros() / 1e6)
     // Before the rows are read: a write that the repair does not see makes the count differ the next time.
     const answers = await digests.askAll(replicas, { table, range, leaves: 0, isSlow })
     const counts = answers.map((answer) => (answer.kind === "digests" ? answer.writes : null))
+    // A clock that is ahead treats live data as expired, and would record a time in the future.
+    const isClockAhead = answers.every((answer, index) => replicas[index] === self || isAhead(answer))
+    if (isClockAhead) return this.run({ ...session, isPartial: true }, isSlow)
     if (!isFull && this.#writes.get(name) === counts.join()) {
-      records.repaired(session, at)
+      if (session.isPartial !== true) records.repaired(session, at)
       return 0
     }
     const mutations = await this.run(session, isSlow)
@@ -115,6 +118,10 @@ export class Repairs {
     if (session.isPartial !== true) this.#options.records.repaired(session, at)
     return mutations
   }
+}
+
+function isAhead(answer: DigestAnswer): boolean {
+  return answer.kind === "digests" && answer.isAskerAhead === true
 }
 
 function ownPieces(snapshot: Snapshot, keyspace: string, self: NodeId, isPrimary: boolean, range: TokenRange | null): ReturnType<typeof ringPieces> {

@@ -1,0 +1,15 @@
+// Which replica made a merged read fail. The errors of the protocol do not say: a timeout names no node.
+import type { RequestError } from "../../cql/errors.ts"
+import type { NodeId } from "../../runtime/network.ts"
+
+const failedReplicas = new WeakMap<RequestError, NodeId>()
+
+/** Returns the error. */
+export function withFailedReplica(error: RequestError, node: NodeId | undefined): RequestError {
+  if (node !== undefined) failedReplicas.set(error, node)
+  return error
+}
+
+export function failedReplicaOf(error: RequestError): NodeId | null {
+  return failedReplicas.get(error) ?? null
+}
