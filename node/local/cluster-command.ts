@@ -1,7 +1,7 @@
 // `belvedere cluster`: commands for a local cluster that runs in another terminal, found by its data directory.
 // Exit codes are nodetool's: 1 for wrong usage (a node that does not exist among it), 2 for what could not be done.
 import { resolve } from "node:path"
-import { Command } from "commander"
+import { Command, Option } from "commander"
 import { ipv4 } from "../address-option.ts"
 import { directoryPath } from "../path-option.ts"
 import type { JournalLine } from "./journal.ts"
@@ -42,9 +42,15 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
       .option("--data <directory>", "where the cluster keeps its data", directoryPath, DEFAULT_DATA)
   add("status", "show the nodes").action(({ data }: { data: string }) => run(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
-    add(`${verb} <nodes...>`, `${description}: node1 is the first address`).action(async (names: string[], { data }: { data: string }) => {
+    const command = add(`${verb} <nodes...>`, `${description}: node1 is the first address`)
+    if (verb === "start" || verb === "restart") {
+      const help = "for this start, if the cluster refuses the data directory: stream the data again, or serve from it"
+      command.addOption(new Option("--on-stale-data <action>", help).choices(["replace", "keep"]))
+    }
+    command.action(async (names: string[], { data, onStaleData }: { data: string; onStaleData?: string }) => {
+      const path = `${verb}${onStaleData === undefined ? "" : `?on-stale-data=${onStaleData}`}`
       // All at once: nodes that start may need each other.
-      await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${verb}`))))
+      await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${path}`))))
     })
   }
   add("add", "add a node, and wait until it has its part of the data").action(({ data }: { data: string }) => run(() => tell(data, "/nodes")))

@@ -7,6 +7,7 @@
 //   GET  /nodes               {"nodes": [NodeReport, …]}
 //   POST /nodes               adds a node: as the following
 //   POST /nodes/node2/VERB    start, stop, kill, restart, replace, pause, resume, remove: answers {"done": "…"} when it is done
+//                             start and restart take ?on-stale-data=replace or keep, for that one start
 //   POST /reset               all nodes begin anew, without data: as above
 //   POST /snapshots/NAME      cluster-copies.ts: as above
 //   GET  /logs?after=N        {"lines": [JournalLine, …]} behind line N, waiting for one if there is none
@@ -54,12 +55,17 @@ export interface NodeReport {
 export const NODE_VERBS = ["start", "stop", "kill", "restart", "replace", "pause", "resume", "remove"] as const
 export type NodeVerb = (typeof NODE_VERBS)[number]
 
-/** What each verb does; resolves with a sentence about what is now. */
-const DO: Readonly<Record<NodeVerb, (node: LocalNode, cluster: LocalCluster) => Promise<string>>> = {
-  async start(node, cluster) {
-    if (node.state === "running" && (await failureOf(node)) !== null) return DO.restart(node, cluster)
+/** Resolves with a sentence about the result. `words`: further options for a node that is started. */
+type NodeAction = (node: LocalNode, cluster: LocalCluster, words: readonly string[]) => Promise<string>
+
+const DO: Readonly<Record<NodeVerb, NodeAction>> = {
+  async start(node, cluster, words) {
+    if (node.state === "running" && (await failureOf(node)) !== null) return DO.restart(node, cluster, words)
+    if (node.state === "running" && words.length > 0) {
+      throw new Error(`${node.name} is running already: \`cluster restart\` takes ${words.join(" ")} too`)
+    }
     if (node.state === "running") return `${node.name} is running already (process ${node.process?.pid})`
-    await node.start()
+    await node.start(words)
     return `${node.name} runs (process ${node.process?.pid})`
   },
   async stop(node) {
@@ -73,9 +79,9 @@ const DO: Readonly<Record<NodeVerb, (node: LocalNode, cluster: LocalCluster) => 
     await node.kill()
     return `${node.name} is killed`
   },
-  async restart(node) {
+  async restart(node, _, words) {
     await node.stop()
-    await node.start()
+    await node.start(words)
     return `${node.name} runs again (process ${node.process?.pid})`
   },
   async replace(node, cluster) {
@@ -198,7 +204,7 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
     case "POST nodes":
       return done(parts, await addNode(cluster))
     case "POST nodes/NAME/VERB":
-      return commandNode(parts, name as string, verb as string)
+      return commandNode(parts, name as string, verb as string, url.searchParams)
     case "GET faults":
       return { status: 200, body: { faults: faultsOf(cluster) } }
     case "POST faults":
@@ -227,13 +233,17 @@ function done({ say, events }: ControlParts, text: string): Answer {
   return { status: 200, body: { done: text } }
 }
 
-async function commandNode(parts: ControlParts, name: string, verb: string): Promise<Answer> {
+async function commandNode(parts: ControlParts, name: string, verb: string, query: URLSearchParams): Promise<Answer> {
   const { cluster } = parts
   const node = cluster.nodes.find((each) => each.name === name)
   if (node === undefined) return { status: 404, body: { error: `there is no ${name}; the nodes are ${cluster.nodes.map((each) => each.name).join(", ")}` } }
   const known = NODE_VERBS.find((each) => each === verb)
   if (known === undefined) return { status: 404, body: { error: `known verbs, by POST: ${NODE_VERBS.join(", ")}` } }
-  return done(parts, await DO[known](node, cluster))
+  const action = query.get("on-stale-data")
+  if (action !== null && (!["start", "restart"].includes(known) || !["replace", "keep"].includes(action))) {
+    return { status: 400, body: { error: "on-stale-data is replace or keep, and only for start and restart" } }
+  }
+  return done(parts, await DO[known](node, cluster, action === null ? [] : ["--on-stale-data", action]))
 }
 
 async function addNode(cluster: LocalCluster): Promise<string> {

@@ -107,12 +107,16 @@ export class LocalNode {
     return this.#run?.process ?? null
   }
 
-  /** Resolves when the node serves clients; rejects with its last lines when it ends instead, and when it is running already. */
-  async start(): Promise<void> {
+  /**
+   * Resolves when the node serves clients; rejects with its last lines when it ends instead, and when it is running
+   * already. `extraWords` are added to the command line of this start only.
+   */
+  async start(extraWords: readonly string[] = []): Promise<void> {
     if (this.#state === "stopping") await this.#run?.gone
     if (this.#isRetired) throw new Error("the cluster is being stopped")
     if (this.#state === "running") throw new Error(`${this.name} is running already`)
-    this.#run ??= this.#spawn()
+    if (this.#run !== null && extraWords.length > 0) throw new Error(`${this.name} is starting already: stop it first`)
+    this.#run ??= this.#spawn(extraWords)
     const { ready } = this.#run
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
@@ -159,8 +163,9 @@ export class LocalNode {
     this.#isRetired = true
   }
 
-  #spawn(): Run {
-    const child = spawn(process.execPath, [LAUNCHER, "node", ...this.#settings.words()], { stdio: ["ignore", "pipe", "pipe", "ipc"] })
+  #spawn(extraWords: readonly string[]): Run {
+    const words = [LAUNCHER, "node", ...this.#settings.words(), ...extraWords]
+    const child = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "pipe", "ipc"] })
     this.#state = "starting"
     const lastLines: string[] = []
     const onLine = (line: string): void => {

@@ -1,0 +1,32 @@
+// `belvedere cluster start` on a node whose data directory the cluster refuses.
+import { expect, onTestFinished, test } from "vitest"
+import { addressAfter } from "../../node/local/local-cluster.ts"
+import { askNode } from "../../node/nodetool/ask.ts"
+import { FIRST_ADDRESS } from "./cluster.ts"
+import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
+
+test("it prints the node's reason, and --on-stale-data holds for one start", async () => {
+  const { path, remove } = temporaryDirectory()
+  const launched = await launch("belvedere start", path)
+  onTestFinished(async () => {
+    launched.process.kill("SIGTERM")
+    await launched.exit.finally(remove)
+  })
+  const command = (...words: readonly string[]): ReturnType<typeof belvedere> =>
+    belvedere("cluster", ...words, "--data", path)
+  const first = { host: FIRST_ADDRESS, port: "7199" }
+  const expectRefusal = async (): Promise<void> => {
+    await command("kill", "node2")
+    const second = addressAfter(FIRST_ADDRESS, 1)
+    const assassinate = (): Promise<unknown> => askNode(first, "assassinate", [["address", second]])
+    await expect.poll(assassinate, { timeout: 20_000 }).toBeDefined()
+    expect(await command("start", "node2"))
+      .toMatchObject({ code: 2, error: expect.stringContaining("left the cluster") })
+  }
+  await expectRefusal()
+  expect(await command("start", "node2", "--on-stale-data", "sometimes")).toMatchObject({ code: 1 })
+  expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({ code: 0, error: "" })
+  expect(await command("start", "node2", "--on-stale-data", "replace"))
+    .toMatchObject({ code: 2, error: expect.stringContaining("running already") })
+  await expectRefusal()
+}, 120_000)
