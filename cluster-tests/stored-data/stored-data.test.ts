@@ -1,0 +1,139 @@
+// Data that earlier releases wrote opens. Each archive in testdata/ has the directories of two nodes, written by the
+// commit in its name through write-stored-data.ts, which says what they hold. Never regenerate one to make this pass.
+//
+// The nodes run in the simulator, where the clock can be set to the time of the archive: hints and TTLs do not age.
+import { mkdirSync, writeFileSync } from "node:fs"
+import { dirname } from "node:path"
+import { describe, expect, onTestFinished, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { type Change, readChanges } from "../../node/cdc/change-reader.ts"
+import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
+import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
+import { JOBS, operate, run } from "../simulated/members.ts"
+import { MANY_PARTITIONS, storedDataOf } from "./stored-data.ts"
+
+const DAY_MS = 86_400_000
+/** As k, c, v. */
+const ROWS = ["1 1 1", "1 2 2", "3 1 1", "4 1 4", "5 1 5"]
+
+/** Starts both nodes on the archive's files, `afterMs` after it was written. */
+async function open(commit: string, afterMs: number): Promise<SimulatedCluster> {
+  const { files, writtenAtMs } = storedDataOf(commit)
+  const cluster = new SimulatedCluster({
+    seed: 1, nodes: 2, simulation: JOBS, warned: () => undefined,
+    configure: (node) =>
+      ({ clusterName: "Test Cluster", rack: "rack1", broadcastAddress: `127.0.0.${node}`, seeds: ["127.0.0.1:7000"] }),
+    ports: (ports, { clock }) => {
+      clock.skewMicros = (writtenAtMs + afterMs) * 1000 - SIMULATION_START_MICROS
+      return ports
+    },
+  })
+  for (const node of [1, 2]) {
+    const { disk } = cluster.simulation.start(node)
+    for (const [path, bytes] of files) {
+      if (!path.startsWith(`node${node}/`)) continue
+      disk.makeDirectory(dirname(path))
+      const file = disk.appendFile(path)
+      file.write(bytes)
+      file.close()
+    }
+    cluster.simulation.kill(node)
+  }
+  await startBoth(cluster)
+  return cluster
+}
+
+async function startBoth(cluster: SimulatedCluster): Promise<void> {
+  await cluster.wait(Promise.all([1, 2].map((node) => cluster.startNode(node))))
+  await cluster.sleep(15_000)
+}
+
+/** At ONE, which repairs nothing: node 2 has the last writes only if the hints and view updates were delivered. */
+async function expectRows(cluster: SimulatedCluster, rows: readonly string[]): Promise<void> {
+  for (const node of [2, 1]) {
+    const select = (text: string): Promise<string[]> => run(cluster, node, `SELECT ${text}`, CONSISTENCY.one)
+    expect(await select("k, c, v FROM ks.t"), `node ${node}`).toEqual(rows)
+    expect(await select("k, c, v FROM ks.by_v"), `node ${node}`).toEqual(rows)
+    expect(await select("k, v FROM ks.locks"), `node ${node}`).toEqual(["1 1", "5 5"])
+    expect(await select("cast(n AS int) FROM ks.counts"), `node ${node}`).toEqual(["15"])
+  }
+}
+
+describe.each([
+  ["9a3a0e9", { sstable: 2, manifest: 3, identity: 1 }],
+  ["2aff1fc", { sstable: 3, manifest: 4, identity: 2 }],
+])("the directories of %s", (commit, versions) => {
+  test("have the formats of that release", () => {
+    const files = [...storedDataOf(commit).files]
+    const first = (pattern: RegExp): Buffer => files.find(([path]) => pattern.test(path))?.[1] as Buffer
+    expect({
+      sstable: first(/^node1.*\.sst$/)[4],
+      manifest: first(/^node1.*manifest$/).readUInt32BE(4),
+      identity: Number(/"formatVersion":(\d+)/.exec(first(/^node1\/identity$/).toString())?.[1]),
+      commitLog: first(/^node1.*commitlog/)[4],
+      hints: first(/\.hints$/).readUInt16BE(4),
+    }).toEqual({ ...versions, commitLog: 2, hints: 1 })
+  })
+
+  test("open, deliver their hints and view updates, and take changes", async () => {
+    const cluster = await open(commit, 60_000)
+    await expectRows(cluster, ROWS)
+    expect(await run(cluster, 2, "UPDATE ks.locks SET v = 9 WHERE k = 1 IF v = 2")).toEqual(["0 1"])
+    await run(cluster, 2, "CREATE TABLE ks.more (k int PRIMARY KEY)")
+    await run(cluster, 2, "INSERT INTO ks.t (k, c, v) VALUES (6, 1, 6)")
+    for (const node of [1, 2]) await operate(cluster, node, "compact")
+    for (const node of [1, 2]) cluster.kill(node)
+    await startBoth(cluster)
+    await expectRows(cluster, [...ROWS, "6 1 6"])
+
+    await run(cluster, 1, "TRUNCATE ks.t")
+    for (const node of [1, 2]) await operate(cluster, node, "import", { keyspace: "ks", table: "t", snapshot: "kept" })
+    expect(await run(cluster, 1, "SELECT k, c FROM ks.t")).toHaveLength(9)
+  })
+
+  test("open after both nodes were off for a year", async () => {
+    const cluster = await open(commit, 365 * DAY_MS)
+    expect(await run(cluster, 1, "SELECT k, c, v FROM ks.t")).toEqual(ROWS.filter((row) => row !== "4 1 4"))
+  })
+})
+
+describe("what only 2aff1fc writes", () => {
+  function unpack(): string {
+    const { path: directory, remove } = temporaryDirectory()
+    onTestFinished(remove)
+    for (const [path, bytes] of storedDataOf("2aff1fc").files) {
+      mkdirSync(dirname(`${directory}/${path}`), { recursive: true })
+      writeFileSync(`${directory}/${path}`, bytes)
+    }
+    return directory
+  }
+
+  test("an SSTable with filter blocks is read by range and by key", async () => {
+    const cluster = await open("2aff1fc", 60_000)
+    const keys = await run(cluster, 1, "SELECT k FROM thin.many")
+    expect(keys).toHaveLength(MANY_PARTITIONS)
+    const some = keys.filter((_, index) => index % 50 === 0)
+    expect(await run(cluster, 1, `SELECT k FROM thin.many WHERE k IN (${some.join()})`)).toEqual(some)
+  })
+
+  test("the change log is read", async () => {
+    const changes: Change[] = []
+    for await (const change of readChanges(`${unpack()}/node1`)) changes.push(change)
+    expect(changes)
+      .toMatchObject([{ table: "captured", operation: "insert", key: { k: 1 }, cells: [{ column: "v", value: 7 }] }])
+  })
+
+  test("the backup is restored", async () => {
+    const cluster = await startCluster({ nodes: 1 })
+    onTestFinished(() => cluster.stop())
+    expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", `${unpack()}/backup`))
+      .toMatchObject({ code: 0, error: "", out: expect.stringContaining("Built and verified ks.by_v") })
+    const client = await cluster.client(1)
+    const select = async (text: string): Promise<string[]> =>
+      (await client.execute(`SELECT ${text}`)).rows.map((row) => row.values().join(" ")).sort()
+    expect(await select("k, c, v FROM ks.by_v")).toEqual(["1 1 1", "1 2 1", "1 3 1", "3 1 1"])
+    expect(await select("n FROM ks.counts")).toEqual(["5"])
+  })
+})

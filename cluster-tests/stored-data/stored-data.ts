@@ -1,0 +1,31 @@
+// The archives in testdata/: a directory tree as gzipped JSON, with each file's content in base64 under its path.
+import { readFileSync, readdirSync, statSync } from "node:fs"
+import { gunzipSync, gzipSync } from "node:zlib"
+
+/** More than an SSTable holds without a filter block. */
+export const MANY_PARTITIONS = 4200
+
+export interface StoredData {
+  readonly writtenAtMs: number
+  readonly files: ReadonlyMap<string, Buffer>
+}
+
+interface Archive {
+  readonly writtenAtMs: number
+  readonly files: Readonly<Record<string, string>>
+}
+
+/** Without lock files, which name a process. */
+export function packDirectory(directory: string, writtenAtMs: number): Buffer {
+  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" }).sort()
+    .filter((path) => statSync(`${directory}/${path}`).isFile() && !/[/.]lock$/.test(path))
+  const files = Object.fromEntries(paths.map((path) => [path, readFileSync(`${directory}/${path}`, "base64")]))
+  return gzipSync(JSON.stringify({ writtenAtMs, files } satisfies Archive), { level: 9 })
+}
+
+export function storedDataOf(commit: string): StoredData {
+  const packed = readFileSync(new URL(`testdata/${commit}.json.gz`, import.meta.url))
+  const { writtenAtMs, files } = JSON.parse(gunzipSync(packed).toString()) as Archive
+  const decoded = Object.entries(files).map(([path, text]) => [path, Buffer.from(text, "base64")] as const)
+  return { writtenAtMs, files: new Map(decoded) }
+}

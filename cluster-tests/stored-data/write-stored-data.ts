@@ -1,0 +1,129 @@
+// Makes an archive for stored-data.test.ts with another release, which must be checked out with its dependencies:
+//
+//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic]
+//
+// It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
+// node 1 ends with hints and view updates for it, and with writes that are only in the commit log. `--basic` leaves
+// out what the first release lacks: change capture, backups, manifests with a base and SSTables with filter blocks.
+import { type ChildProcess, execFileSync, spawn } from "node:child_process"
+import { once } from "node:events"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join, resolve } from "node:path"
+import { setTimeout } from "node:timers/promises"
+import { Client, errors, types } from "cassandra-driver"
+import { MANY_PARTITIONS, packDirectory } from "./stored-data.ts"
+
+/** More than a manifest lists without a base. */
+const MANY_TABLES = 130
+/** Longer than the failure detector, the periodic sync of the commit log and the flush of hints take. */
+const SETTLE_MS = 12_000
+
+const [checkout = "", archive = "", flag] = process.argv.slice(2)
+if (checkout === "" || archive === "") throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic]")
+const isBasic = flag === "--basic"
+const launcher = resolve(checkout, "node/launch.mjs")
+const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
+const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "datacenter1" })
+const nodes: ChildProcess[] = []
+try {
+  for (const node of [1, 2]) await startNode(node)
+  await writeOnBoth()
+  if (!isBasic) await writeLaterFormats()
+  await kill(nodes[1] as ChildProcess)
+  await setTimeout(SETTLE_MS)
+  if (!isBasic) await writeManyPartitions()
+  await writeOnFirst()
+  await setTimeout(SETTLE_MS)
+  await kill(nodes[0] as ChildProcess)
+  writeFileSync(archive, packDirectory(directory, Date.now()))
+} finally {
+  await client.shutdown()
+  await Promise.all(nodes.map(kill))
+  rmSync(directory, { recursive: true })
+}
+
+async function startNode(node: number): Promise<void> {
+  const address = `127.0.0.${node}`
+  const words = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
+  const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
+  const child = spawn(process.execPath, [launcher, "node", ...words, "--no-auto-snapshot", ...more], {
+    cwd: directory, stdio: ["ignore", "ignore", "inherit"],
+  })
+  nodes.push(child)
+  while ((await fetch(`http://${address}:7199/ready`).catch(() => null))?.ok !== true) {
+    if (child.exitCode !== null) throw new Error(`node${node} exited with ${child.exitCode}`)
+    await setTimeout(100)
+  }
+}
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.kill("SIGKILL")) await once(child, "exit")
+}
+
+function belvedere(...words: readonly string[]): void {
+  execFileSync(process.execPath, [launcher, ...words], { cwd: directory })
+}
+
+async function run(level: "all" | "one", ...statements: readonly string[]): Promise<void> {
+  for (const statement of statements) await client.execute(statement, [], { consistency: types.consistencies[level] })
+}
+
+async function writeOnBoth(): Promise<void> {
+  await run("all",
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
+    "CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))",
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL "
+      + "PRIMARY KEY (v, k, c)",
+    "CREATE TABLE ks.counts (k int PRIMARY KEY, n counter)",
+    "CREATE TABLE ks.locks (k int PRIMARY KEY, v int)",
+    "UPDATE ks.t SET v = 1 WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)",
+    "UPDATE ks.counts SET n = n + 5 WHERE k = 1",
+    "INSERT INTO ks.locks (k, v) VALUES (1, 1) IF NOT EXISTS",
+  )
+  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "snapshot", "-t", "kept")
+  await run("all", "DELETE FROM ks.t WHERE k = 2", "DELETE FROM ks.t WHERE k = 3 AND c > 1")
+  for (const host of ["127.0.0.1", "127.0.0.2"]) belvedere("nodetool", "-h", host, "flush")
+}
+
+async function writeLaterFormats(): Promise<void> {
+  await run("all",
+    "CREATE TABLE ks.captured (k int PRIMARY KEY, v int) WITH cdc = true",
+    "INSERT INTO ks.captured (k, v) VALUES (1, 7)",
+  )
+  belvedere("backup", "backup")
+  await run("all",
+    "CREATE KEYSPACE thin WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE TABLE thin.many (k int PRIMARY KEY)",
+    "CREATE KEYSPACE gone WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
+  )
+  for (let table = 0; table < MANY_TABLES; table++) {
+    await run("all", `CREATE TABLE gone.t${table} (k int PRIMARY KEY)`, `INSERT INTO gone.t${table} (k) VALUES (1)`)
+  }
+  belvedere("nodetool", "flush", "gone")
+  await run("all", "DROP KEYSPACE gone")
+}
+
+/** All in one SSTable of node 1: the keys of node 2 are refused. */
+async function writeManyPartitions(): Promise<void> {
+  for (let [key, written] = [0, 0]; written < MANY_PARTITIONS; key++) {
+    try {
+      await run("one", `INSERT INTO thin.many (k) VALUES (${key}) USING TIMESTAMP 1`)
+      written++
+    } catch (error) {
+      if (!(error instanceof errors.NoHostAvailableError || error instanceof errors.ResponseError)) throw error
+    }
+  }
+  belvedere("nodetool", "flush")
+}
+
+async function writeOnFirst(): Promise<void> {
+  await run("one",
+    "UPDATE ks.t SET v = 2 WHERE k = 1 AND c = 2",
+    "DELETE FROM ks.t WHERE k = 1 AND c = 3",
+    "INSERT INTO ks.t (k, c, v) VALUES (4, 1, 4) USING TTL 86400",
+    "BEGIN UNLOGGED BATCH UPDATE ks.t SET v = 5 WHERE k = 5 AND c = 1; "
+      + "UPDATE ks.locks SET v = 5 WHERE k = 5; APPLY BATCH",
+    "UPDATE ks.counts SET n = n + 10 WHERE k = 1",
+  )
+}
