@@ -3,6 +3,7 @@
 // A snapshot is brought back row by row through the same door as every write, with the timestamps it has: what is newer
 // stays, and what follows from rows (views, indexes, the log) follows. Whoever wants exactly what the snapshot holds
 // truncates first. What is bad about it: it costs as much as writing the data again.
+import { kindOfError } from "../runtime/bugs.ts"
 import { type Buffer, type Maybe, assert } from "../runtime/pure.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { DigestOrder, FileDigests } from "../data/range-digest.ts"
@@ -75,7 +76,14 @@ export class StoreOperations implements FileDigests {
 
   /** Removes everything of the table that lies outside of the ranges. */
   async cleanUp(table: TableId, owned: () => readonly TokenRange[]): Promise<void> {
-    await this.flush([table])
+    try {
+      await this.flush([table])
+    } catch (error) {
+      if (kindOfError(error) !== "expected") throw error
+      // On a full disk, cleaning the SSTables first may make room for the flush.
+      await this.#files.cleanUp(this.#table(table), owned)
+      await this.flush([table])
+    }
     await this.#files.cleanUp(this.#table(table), owned)
   }
 

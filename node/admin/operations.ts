@@ -2,7 +2,7 @@
 // command line's nodetool is its client. Verbs carry nodetool's names.
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
-import { type MemberParts, OperationError, rangesToKeep } from "./member-operations.ts"
+import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
@@ -35,7 +35,10 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   repairprogress: (parts, parameters) => Promise.resolve(repairProgress(parts, parameters)),
   cleanup: async (parts, parameters) => {
     const tables = chosenTables(parts, parameters).filter(({ kind }) => kind === "table" || kind === "view")
-    for (const { id, keyspace } of tables) await parts.storage.cleanUp(id, () => rangesToKeep(parts.members, keyspace))
+    for (const { id, keyspace } of tables) {
+      await untilCleanupIsSafe(parts.members)
+      await parts.storage.cleanUp(id, () => rangesToKeep(parts.members, keyspace))
+    }
     return { tables: tables.map(nameOf) }
   },
   flush: async (parts, parameters) => {
