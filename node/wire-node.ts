@@ -23,6 +23,7 @@ import { VoidedTables } from "../coordinator/cluster/voided-tables.ts"
 import { StorageGuardrails } from "../coordinator/guardrails/storage-guardrails.ts"
 import { Hints } from "../coordinator/hints/hints.ts"
 import { Mover } from "../coordinator/moves/mover.ts"
+import type { DiskSpace } from "../coordinator/moves/stream-space.ts"
 import { NodeCoordinator } from "../coordinator/node-coordinator.ts"
 import { scheduledTables } from "../coordinator/repair/repair-schedule.ts"
 import { RepairRecords } from "../coordinator/repair/repair-records.ts"
@@ -324,7 +325,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     self, metadata, liveness: heartbeats, clock, maxMutationBytes: maxMutationBytes(config.storage), log: (line) => base.log.info(line),
     readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink), writesSettled: () => local.writesSettled(), beginCopy: () => coordinator.beginCopy(),
     files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
-    rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
+    rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"), diskSpace: () => diskSpaceOf(base, metadata, store),
     isLeader: () => metadata.isLeader, needsLeaver: () => metadata.needsLeaver, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
     autoSnapshot: async (table, name) => {
       if (config.autoSnapshot && operations !== undefined) await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
@@ -376,12 +377,17 @@ export function loadBytes(metadata: MetadataService, store: LocalStore): number 
   return bytes
 }
 
-function measureDisk({ guardrails, self, metadata, store, heartbeats, ports, config, log }: NodeParts): void {
-  if (!guardrails.watchesDisk) return
+/** Throws DiskError. */
+function diskSpaceOf({ ports, config }: Base, metadata: MetadataService, store: LocalStore): DiskSpace {
   const memtableBytes = storedTables(metadata.current()).reduce((sum, { id }) => sum + store.stats(id).memtableBytes, 0)
+  return { sstableBytes: loadBytes(metadata, store), memtableBytes, freeBytes: ports.disk.freeBytes(`${config.dataDirectory}/data`) }
+}
+
+function measureDisk(parts: NodeParts): void {
+  const { guardrails, self, metadata, store, heartbeats, log } = parts
+  if (!guardrails.watchesDisk) return
   try {
-    const freeBytes = ports.disk.freeBytes(`${config.dataDirectory}/data`)
-    heartbeats.noteDisk(self, guardrails.judgeDisk({ sstableBytes: loadBytes(metadata, store), memtableBytes, freeBytes }))
+    heartbeats.noteDisk(self, guardrails.judgeDisk(diskSpaceOf(parts, metadata, store)))
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     log.warn(`Disk usage cannot be measured, and counts as before: ${error.message}`)
