@@ -60,26 +60,16 @@ test("counter updates that wait at their leader while it hands the range over ar
 })
 
 test("a counter update that reaches its leader after the range is handed over is not added to nothing", async () => {
-  const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 4, simulation: JOBS, warned: () => undefined,
-    configure: (node) => ({ rack: `rack${(node - 1) % 3}` }),
-  })
-  await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}")
-  await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v counter)")
-  await cluster.wait(add(cluster, 4, 1000))
+  const cluster = await start(3, 1, "counter")
+  await cluster.wait(add(cluster, 3, 100))
   const { hub } = cluster.simulation
-  hub.setConditions(4, 2, { delayMinMs: 3000, delayMaxMs: 3000, dropRate: 0, duplicateRate: 0 })
-  const joined = cluster.startNode(5)
-  const updates: Promise<unknown>[] = []
-  do {
-    updates.push(add(cluster, 4, 1).catch((error: unknown) => expect(error).toMatchObject({ writeType: "COUNTER" })))
-    await cluster.sleep(250)
-  } while (updates.length < 200 && (cluster.state.nodes.length < 5 || cluster.state.move !== null))
-  await cluster.wait(Promise.all([joined, ...updates]))
-  await cluster.sleep(10_000)
-  hub.setConditions(4, 2, null)
-  await cluster.sleep(10_000)
-  expect((await counts(cluster)).filter((count) => count >= 1000)).toHaveLength(KEYS.length)
+  hub.setConditions(3, 2, { delayMinMs: 20_000, delayMaxMs: 20_000, dropRate: 0, duplicateRate: 0 })
+  const late = add(cluster, 3, 1)
+  await join(cluster, 4)
+  hub.setConditions(3, 2, null)
+  await cluster.wait(late)
+  await cluster.sleep(30_000)
+  expect(await counts(cluster)).toEqual(KEYS.map(() => 101))
 })
 
 test("a node that gets a range back does not write over a shard of its own that it no longer has", async () => {
