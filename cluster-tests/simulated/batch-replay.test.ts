@@ -96,3 +96,15 @@ test("the hints of a replayed batch are as old as the batch", async () => {
   expect(cluster.node(2).parts.hints.pendingBytes(4)).toBe(0)
   expect(apply.mock.calls.filter(([, source]) => source === "hint")).toEqual([])
 })
+
+test("a batch that loses a replica once it is logged is answered with a timeout, since it will be applied", async () => {
+  const cluster = await start(3, simple(3))
+  const { hub } = cluster.simulation
+  hub.setConditions(2, 1, { delayMinMs: 300, delayMaxMs: 300, dropRate: 0, duplicateRate: 0 })
+  const answer = cluster.client(1).query(BATCH, { consistency: CONSISTENCY.all }).catch((error: unknown) => error)
+  await cluster.sleep(50)
+  cluster.kill(3)
+  expect(await cluster.wait(answer)).toMatchObject({ code: 0x1100, writeType: "BATCH", required: 3 })
+  await cluster.sleep(30_000)
+  expect(await count(cluster, 2, "ks.t")).toBe(KEYS.length)
+})

@@ -9,7 +9,9 @@
 //
 // A batch is made at one metadata epoch, which row and mutations carry. When a TRUNCATE has made a part of it void before the
 // client has its answer, the whole batch is made anew.
-import { CONSISTENCY, type Consistency, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import {
+  CONSISTENCY, type Consistency, type RequestError, UnavailableError, WriteFailureError, WriteTimeoutError,
+} from "../../cql/errors.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { Epoch, TableSchema } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -97,7 +99,10 @@ export class BatchLog {
         this.#open.delete(name)
         // What was not acknowledged is written again from the log.
         if (error === null) tracing.run(trace, () => this.#remove(batch.id, keepers))
-        if (error !== null || readAt !== 0 || !this.#isVoided(batch)) completion.done(error)
+        // Unavailable would say that nothing is written, but the batch is logged and will be replayed.
+        if (error instanceof UnavailableError) {
+          completion.done(new WriteTimeoutError(consistency, 0, error.required, "BATCH"))
+        } else if (error !== null || readAt !== 0 || !this.#isVoided(batch)) completion.done(error)
         else if (this.#hasUnknownTable(batch)) completion.done(this.#droppedError(consistency))
         else tracing.run(trace, () => this.#attempt(parts, consistency, completion, 0))
       },
