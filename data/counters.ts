@@ -5,7 +5,8 @@
 // A shard's timestamp is its clock, which rises with every update. So shards reconcile as any cells do: of one shard the one
 // with the highest clock stays, whatever order they come in, and deletions remove the shards up to their timestamp. Nothing
 // in storage or repair knows of counters. A process never goes on with a shard of an earlier one: what a loss of power took
-// from one node's log is still in the others' shards, and is not written over.
+// from one node's log is still in the others' shards, and is not written over. It also starts a new shard
+// whenever it may have lost a part of its own (coordinator/counters/own-shard.ts).
 //
 // On its way to the leader an update is a cell without path: what is to be added.
 //

@@ -4,16 +4,17 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
+import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 
 const KEYS = Array.from({ length: 100 }, (_, k) => k)
 const LONG_MS = 600_000
 
-async function start(nodes: number, factor: number, column: string): Promise<SimulatedCluster> {
+async function start(nodes: number, factor: number, column: string, settings = {}): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes, simulation: JOBS, warned: () => undefined,
-    configure: () => ({ tokensPerNode: 4, timeouts: { ...DEFAULT_TIMEOUTS, counterWriteMs: LONG_MS } }),
+    seed: 1, nodes, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    configure: () => ({ tokensPerNode: 4, timeouts: { ...DEFAULT_TIMEOUTS, counterWriteMs: LONG_MS }, ...settings }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
@@ -87,12 +88,23 @@ test("a node that gets a range back does not write over a shard of its own that 
   expect(await counts(cluster)).toEqual(KEYS.map(() => 303))
 })
 
+test("a leader that goes on without an unreadable SSTable does not write over the shards that were in it", async () => {
+  const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
+  const cluster = await start(3, 3, "counter", { storage })
+  await cluster.wait(add(cluster, 1, 100))
+  await operate(cluster, 1, "flush", { keyspace: "ks" })
+  cluster.simulation.disk(1).failNext("read", "EIO", `tables/${cluster.table("ks", "t").id}/`)
+  await expect(localRows(cluster, 1)).rejects.toThrow("EIO")
+  await cluster.wait(add(cluster, 1, 1))
+  expect(await counts(cluster)).toEqual(KEYS.map(() => 101))
+})
+
 async function localRows(cluster: SimulatedCluster, node: number): Promise<number> {
   let rows = 0
-  await cluster.node(node).store.read({
+  await cluster.wait(Promise.resolve().then(() => cluster.node(node).store.read({
     table: cluster.table("ks", "t"), nowSeconds: 0, target: { kind: "range", range: FULL_RANGE }, slices: null,
     reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
-  }, { partition() {}, rangeTombstone() {}, partitionEnd() {}, row: () => ++rows > 0 })
+  }, { partition() {}, rangeTombstone() {}, partitionEnd() {}, row: () => ++rows > 0 })))
   return rows
 }
 

@@ -14,7 +14,7 @@ import { asWritten, countOf, isCounterColumn, shardValue } from "../../data/coun
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
 import { MutationWriter, mutationKey, mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { decodeUpdates } from "../../data/mutation-parts.ts"
-import { firstTable } from "../../data/mutation-updates.ts"
+import { firstTable, tablesOf } from "../../data/mutation-updates.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { compareCellPlaces } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "../../data/row.ts"
@@ -77,7 +77,8 @@ export class CounterLeader {
 
   async #apply(mutation: Buffer, schema: Schema, trace: Trace | null): Promise<Resolved | null> {
     if (!this.#owns(mutation, schema)) return null
-    const path = this.#own.path()
+    const tables = tablesOf(mutation)
+    const path = this.#own.path(tables)
     const readAt = this.#metadata.current().epoch
     const key = Buffer.from(mutationKey(mutation))
     const writer = new MutationWriter(256)
@@ -93,7 +94,7 @@ export class CounterLeader {
       for (const row of rows) writer.row(row)
       writer.endUpdate()
     }
-    if (!this.#owns(mutation, schema) || this.#own.path() !== path) return null
+    if (!this.#owns(mutation, schema) || this.#own.path(tables) !== path) return null
     const resolved = Buffer.from(writer.end())
     await this.#tracing.run(trace, () => this.#local.apply(resolved, readAt, "client"))
     return { mutation: resolved, readAt }

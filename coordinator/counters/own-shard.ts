@@ -2,9 +2,11 @@
 //
 // A leader writes its shard's new total over the old one, so it must hold the shard's latest value. Whenever it might
 // not, it starts a new shard, and the old one keeps its value wherever that is. This is so after a start, which covers
-// a lost or restored disk, and after the node has gained a range: it may have owned that before, and what it copies
-// back may lack its last updates.
+// a lost or restored disk; after the store has set an unreadable SSTable aside; and after the node has gained a range,
+// which it may have owned before: what it copies back may lack its last updates.
 import { shardPath } from "../../data/counters.ts"
+import type { LocalStore } from "../../data/local-store.ts"
+import type { TableId } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -14,9 +16,13 @@ import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 export class OwnShard {
   readonly #self: NodeId
   readonly #random: Random
+  readonly #store: LocalStore
+  /** Of tables that have any: how many SSTables were set aside when the shard was begun. */
+  readonly #filesAside = new Map<TableId, number>()
   #path: Buffer
 
-  constructor({ self, random, metadata }: CoordinatorDeps) {
+  constructor({ self, random, metadata, store }: CoordinatorDeps) {
+    this.#store = store
     this.#self = self
     this.#random = random.child("counter shard")
     this.#path = this.#newPath()
@@ -26,8 +32,14 @@ export class OwnShard {
     })
   }
 
-  /** The same object for as long as the shard is the same. */
-  path(): Buffer {
+  /** For an update of these tables. The same object for as long as the shard is the same. */
+  path(tables: readonly TableId[]): Buffer {
+    for (const table of tables) {
+      const filesAside = this.#store.scrub?.filesAside(table) ?? 0
+      if (filesAside === (this.#filesAside.get(table) ?? 0)) continue
+      this.#filesAside.set(table, filesAside)
+      this.#path = this.#newPath()
+    }
     return this.#path
   }
 
