@@ -160,6 +160,21 @@ describe("F3", () => {
     expect(files(rig)).toBe(0)
   })
 
+  test("a clock that is ahead of the cluster's does not shorten the wait", async () => {
+    let lagSeconds = 1000
+    const events = { purgeableBefore: (): number => rig.nowSeconds - lagSeconds }
+    const rig: StoreRig = new StoreRig([view], { events })
+    await rig.open()
+    await rig.settle(Promise.resolve(rig.store.apply(mask(), "view", null)))
+    await rig.flush()
+    await rig.pass(lagSeconds)
+    await rig.settle(rig.store.compact(view.id))
+    expect(files(rig)).toBe(1)
+    lagSeconds = 0
+    await rig.settle(rig.store.compact(view.id))
+    expect(files(rig)).toBe(0)
+  })
+
   test("nothing goes while a message that was received in time still waits for room", async () => {
     const rig = await new StoreRig([view]).open()
     await rig.pass(1000)

@@ -16,9 +16,16 @@ const NO_TOKENS = new Int32Array(0)
 /** The times that purging goes by. */
 export function purgeTimes(table: TableStore, nowSeconds: number, events: StoreEvents): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "masksBefore"> {
   const { gcGraceSeconds } = table.schema.descriptor.options
-  const masksBefore = table.schema.kind === "view" ? nowSeconds - Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS) : null
+  const maskSeconds = Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS)
+  const masksBefore = table.schema.kind === "view" ? trustedNow(table, nowSeconds, events) - maskSeconds : null
   const readAtSeconds = Math.min(nowSeconds, events.refreshedAt?.(table.schema) ?? nowSeconds)
   return { nowSeconds, gcBefore: Math.min(readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity), masksBefore }
+}
+
+/** The time for a view's waits: held back like its tombstones, for example when this clock is ahead. */
+function trustedNow(table: TableStore, nowSeconds: number, events: StoreEvents): number {
+  const { gcGraceSeconds } = table.schema.descriptor.options
+  return Math.min(nowSeconds, (events.purgeableBefore?.(table.id) ?? Infinity) + gcGraceSeconds)
 }
 
 export interface FenceQuestion {
@@ -39,7 +46,8 @@ export function takeFence({ table, inputs, options, nowSeconds, longestWaitMs, e
   const gcBefore = Math.min(oldBefore, repairedBefore)
   const arrivedBy = inputs.reduce((latest, { number }) => Math.max(latest, table.places.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY), 0)
   // F3. A message that came in time and still waits to be applied is as good as on its way.
-  if (masksBefore !== null && (arrivedBy + VIEW_PURGE_AFTER_SECONDS > nowSeconds || longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS)) return null
+  if (masksBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null
+  if (masksBefore !== null && arrivedBy + VIEW_PURGE_AFTER_SECONDS > trustedNow(table, nowSeconds, events)) return null
   const owed = owedTokens(table, events)
   if (owed === "all") return null
   const newest = inputs.reduce((latest, input) => (BigInt(input.statistics.maxTimestamp) > latest ? BigInt(input.statistics.maxTimestamp) : latest), -(2n ** 63n))
