@@ -46,9 +46,9 @@ async function found(cluster: SimulatedCluster, node: number, level: Consistency
   return rows
 }
 
-/** The nodes store steps of Paxos, but no write to ks.t, until the function returned is called. */
-function failCommits(cluster: SimulatedCluster, nodes: readonly number[]): () => void {
-  const { id } = cluster.table("ks", "t")
+/** The nodes store steps of Paxos, but no write to the table, until the function returned is called. */
+function failCommits(cluster: SimulatedCluster, nodes: readonly number[], table = "t"): () => void {
+  const { id } = cluster.table("ks", table)
   for (const { parts } of cluster.running) parts.hints.isEnabled = false
   const spies = nodes.map((node) => {
     const { store } = cluster.node(node)
@@ -142,6 +142,39 @@ test("a replica that missed commits older than gc_grace_seconds gets what they s
   cluster.kill(1)
   await cluster.sleep(1000)
   expect(await found(cluster, 2, CONSISTENCY.one, [0, 1, 2])).toEqual(["0 1"])
+})
+
+test.each([
+  "UPDATE ks.w SET s = 2 WHERE k = 0 IF s = 1",
+  "UPDATE ks.w USING TTL 100 SET v = 2 WHERE k = 0 AND c = 2 IF s = 1",
+  `BEGIN BATCH UPDATE ks.w SET s = 2, m = {2} WHERE k = 0 AND c = 1 IF s = 1; DELETE FROM ks.w WHERE k = 0 AND c > 2;
+    INSERT INTO ks.w (k, c, v) VALUES (0, 0, null); DELETE v FROM ks.w WHERE k = 0 AND c = 2; APPLY BATCH`,
+])("an old commit reaches a replica that missed it: %s", async (update) => {
+  const cluster = await start(3)
+  const columns = "k int, c int, s int STATIC, v int, m set<int>, PRIMARY KEY (k, c)"
+  await run(cluster, 1, `CREATE TABLE ks.w (${columns}) WITH gc_grace_seconds = 0 AND read_repair = 'NONE'`)
+  for (const c of [1, 2, 3]) await run(cluster, 1, `INSERT INTO ks.w (k, c, s, v, m) VALUES (0, ${c}, 1, 1, {1})`, all)
+  const restore = failCommits(cluster, [2, 3], "w")
+  await run(cluster, 1, update, CONSISTENCY.one)
+  await cluster.sleep(2000)
+  restore()
+  await pass(cluster, 2000)
+  await compact(cluster, [1])
+  const shown = async (node: number): Promise<string[]> => {
+    const query = cluster.client(node).query("SELECT JSON * FROM ks.w", { consistency: CONSISTENCY.one })
+    return (await cluster.wait(query)).rows.map(String)
+  }
+  cluster.partition([1], [2, 3])
+  await cluster.sleep(10_000)
+  const expected = await shown(1)
+  expect(await shown(2)).not.toEqual(expected)
+  cluster.kill(3)
+  cluster.heal()
+  await cluster.sleep(5000)
+  await run(cluster, 2, "SELECT k FROM ks.w WHERE k = 0 AND c = 9", serial)
+  cluster.kill(1)
+  await cluster.sleep(1000)
+  expect(await shown(2)).toEqual(expected)
 })
 
 test("a commit that is stored with too long a TTL expires with its update, and its ballot still counts", async () => {
