@@ -4,7 +4,7 @@ import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
-import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 
