@@ -10,6 +10,7 @@ import { MIN_TOKEN, equalTokens, formatToken, parseToken } from "../../data/toke
 import type { NodeDescriptor, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
+import type { ClockSkew } from "../members/clock-skew.ts"
 import { waitForMove } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
 
@@ -24,6 +25,7 @@ export interface MemberParts {
   /** Tokens for this node, which has none. */
   newTokens(): readonly string[]
   readonly clock: Clock
+  readonly clockSkew?: Pick<ClockSkew, "skewMs" | "isSkewed">
   isAlive(node: number): boolean
   /** The nodes that order schema and topology changes. */
   voters(): readonly number[]
@@ -48,6 +50,9 @@ export interface MemberStatus {
   readonly loadBytes: number | null
   /** Part of the ring that it is a replica of, from 0 to 1; null: keyspaces differ. */
   readonly owns: number | null
+  /** Its clock minus that of the node that is asked; null: it is down, or not measured yet. */
+  readonly clockSkewMs: number | null
+  readonly isClockSkewed: boolean
 }
 
 const RING = 2 ** 64
@@ -59,7 +64,8 @@ const MOVING = "Ownership is moving already: one node joins or leaves at a time.
 const CLEANUP_UNSAFE = "Node is involved in cluster membership changes. Not safe to run cleanup."
 
 /** `keyspace` null: of the user's, if all are alike. */
-export function membersOf({ metadata, isAlive, loadOf }: MemberParts, keyspace: string | null): readonly MemberStatus[] {
+export function membersOf(parts: MemberParts, keyspace: string | null): readonly MemberStatus[] {
+  const { metadata, isAlive, loadOf, clockSkew } = parts
   const snapshot = metadata.current()
   if (keyspace !== null && !snapshot.schema.keyspaces.has(keyspace)) throw new UsageError(`The keyspace ${keyspace}, does not exist`)
   const users = [...snapshot.schema.keyspaces.values()].filter(({ name }) => name !== "system" && !name.startsWith("system_"))
@@ -69,6 +75,8 @@ export function membersOf({ metadata, isAlive, loadOf }: MemberParts, keyspace: 
     hostId: node.hostId, address: node.listenAddress, port: node.listenPort, dataCenter: node.dataCenter, rack: node.rack, tokens: node.tokens.length, isUp: isAlive(node.node), state: stateOf(node),
     loadBytes: loadOf(node.node),
     owns: shown === null ? null : shareOf(snapshot, shown, node.node),
+    clockSkewMs: isAlive(node.node) ? (clockSkew?.skewMs(node.node) ?? null) : null,
+    isClockSkewed: isAlive(node.node) && clockSkew?.isSkewed(node.node) === true,
   }))
 }
 

@@ -16,6 +16,9 @@ export interface ListedMember {
   readonly state: string
   readonly owns: number | null
   readonly loadBytes: number | null
+  /** Older releases send neither of the two. */
+  readonly clockSkewMs?: number | null
+  readonly isClockSkewed?: boolean
 }
 
 interface MoveProgress {
@@ -120,7 +123,13 @@ export function ownsText({ owns }: ListedMember, digits: number): string {
   return owns === null ? "?" : `${(100 * owns).toFixed(digits)}%`
 }
 
-function statusText(members: readonly ListedMember[]): string {
+function skewWarning({ address, clockSkewMs, isClockSkewed }: ListedMember): string {
+  if (isClockSkewed !== true || typeof clockSkewMs !== "number") return ""
+  const amount = `${(Math.abs(clockSkewMs) / 1000).toFixed(1)} s ${clockSkewMs > 0 ? "ahead of" : "behind"}`
+  return `Warning: the clock of ${address} is ${amount} this node's\n`
+}
+
+export function statusText(members: readonly ListedMember[]): string {
   const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
   return centers.map((center) => {
     const title = `Datacenter: ${center}`
@@ -129,5 +138,5 @@ function statusText(members: readonly ListedMember[]): string {
     ])
     const header = ["--", "Address", "Load", "Tokens", "Owns (effective)", "Host ID", "Rack"]
     return `${title}\n${"=".repeat(title.length)}\nStatus=Up/Down\n|/ State=Normal/Leaving/Joining/Moving\n${columns([header, ...rows], "  ")}\n`
-  }).join("\n") + "\n"
+  }).join("\n") + "\n" + members.map(skewWarning).join("")
 }
