@@ -5,6 +5,7 @@ import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
 import { PageRetries } from "../../coordinator/moves/page-retries.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
+import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
 
 /** The simulated network drops larger messages. */
 const MESSAGE_BYTES = 128 << 10
@@ -25,7 +26,7 @@ const DEAD_DATA: Readonly<Record<string, (number: number) => string>> = {
 async function start(nodes: number, factor: number, maxQueueBytes = MESSAGE_BYTES): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
     seed: 1, nodes, simulation: { ...JOBS, maxQueueBytes }, warned: () => undefined,
-    configure: () => ({ maxHeldAnswerBytes: maxQueueBytes / 2, tokensPerNode: 1 }),
+    configure: () => ({ maxHeldAnswerBytes: maxQueueBytes / 2, tokensPerNode: 1, hasViewExtensions: true }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
@@ -139,4 +140,18 @@ test("a join waits for a source that is down, however long", async () => {
   await expectEqualReplicas(cluster)
   expect(new Set(retries.mock.results.map(({ type }) => type))).toEqual(new Set(["return"]))
   retries.mockRestore()
+})
+
+test("a scrub compares rows that together are larger than a message", async () => {
+  const cluster = await start(2, 2, 1 << 20)
+  await run(cluster, 1, "CREATE TABLE ks.big (k int, c int, v int, pad blob, PRIMARY KEY (k, c))")
+  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.big "
+    + "WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)")
+  await cluster.sleep(2000)
+  for (let c = 0; c < 20; c++) {
+    const options = { consistency: CONSISTENCY.all, values: [Buffer.alloc(100_000)] }
+    await cluster.wait(cluster.client(1).query(`INSERT INTO ks.big (k, c, v, pad) VALUES (1, ${c}, 1, ?)`, options))
+    await cluster.simulation.run(() => cluster.running.every(({ views }) => views.pending === 0))
+  }
+  expect(await new ViewSession(cluster).one("REPAIR MATERIALIZED VIEW ks.by_v DRY RUN")).toMatchObject(NOTHING_FOUND)
 })

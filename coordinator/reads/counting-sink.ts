@@ -8,12 +8,14 @@ export class CountingSink implements RowSink {
   /** Live rows; a partition of which only the static row is live counts one. */
   live = 0
   isStopped = false
+  readonly maxBytes: number | undefined
   readonly #sink: RowSink
   readonly #isStatic: (bytes: Uint8Array, from: number) => boolean
   #rows = 0
   #staticLive = false
 
   constructor(sink: RowSink, isStatic: (bytes: Uint8Array, from: number) => boolean) {
+    this.maxBytes = sink.maxBytes
     this.#sink = sink
     this.#isStatic = isStatic
   }

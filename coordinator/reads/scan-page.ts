@@ -1,4 +1,4 @@
-// One page of a scan over everything in a token range, tombstones included, as streaming and repair read it.
+// One page of a scan over everything in a token range, tombstones included, for streams, repairs and scrubs.
 //
 // A page ends at its byte limit or at its limit of live rows, whichever comes first. Replicas of releases without a
 // byte limit honour only the second. The object holds no state of the scan, so a failed page is simply made again.
@@ -21,6 +21,8 @@ export interface ScanOptions extends Pick<ReadCommand, "table" | "nowSeconds" | 
 export class ScanPage implements RowSink {
   /** Read it into this object. */
   readonly command: ReadCommand
+  /** For a read that the local store answers directly. */
+  readonly maxBytes: number
   readonly #sink: RowSink | null
   #partition: Omit<ReadPosition, "bound"> | null = null
   /** Of the partition's last row; empty: it has none, or can have only one. */
@@ -35,6 +37,7 @@ export class ScanPage implements RowSink {
     const target = { kind: "range", range } as const
     const whole = { ...options, target, slices: null, reversed: false, perPartitionLimit: NO_LIMIT, after: null }
     this.command = from === null ? whole : commandFrom(whole, from)
+    this.maxBytes = options.pageBytes
     this.#sink = sink
   }
 

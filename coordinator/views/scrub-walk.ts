@@ -9,9 +9,8 @@
 import { ByteReader } from "../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../data/mutation.ts"
-import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
-import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags } from "../../data/row-format.ts"
-import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
+import { decodeRow } from "../../data/row-format.ts"
+import type { Row } from "../../data/row.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
@@ -21,6 +20,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { type Buckets, bucketOf } from "../cluster/ring-buckets.ts"
 import type { Mismatch } from "../cluster/view-jobs.ts"
+import type { ReadPosition } from "../reads/read-position.ts"
+import { ScanPage } from "../reads/scan-page.ts"
 import type { AgreedRows } from "./agreed-row.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
 import { type Checked, type EntryPlace, type EntryScrub, baseKeyOf, mutationOf, viewKeyOf } from "./entry-scrub.ts"
@@ -30,6 +31,8 @@ import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
 const ROWS_PER_PAGE = 100
+/** The byte limit of a page of base rows, and of a message with their entries. */
+const PAGE_BYTES = 1 << 20
 const AT_ONCE = 8
 /** Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to arrive. */
 const LOOKS_MS = [100, 500, 2000]
@@ -194,16 +197,15 @@ export class ScrubWalk {
   /** Rows of the base table, for these of its views. Rejects with a RequestError when a replica does not answer. */
   async fromBase(base: TableSchema, views: readonly TableSchema[], range: TokenRange, order: WalkOrder): Promise<boolean> {
     const { rows } = this.#options
-    for (let after: ReadCommand["after"] = null; ; ) {
-      const page = new BasePage(base, after)
-      const command: ReadCommand = {
-        table: base, nowSeconds: rows.nowSeconds, target: { kind: "range", range }, slices: null, reversed: false, limit: ROWS_PER_PAGE, perPartitionLimit: NO_LIMIT, after,
-      }
-      await rows.read(command, page)
-      await this.#askOwners(base, views, page.rows, order)
-      if (!(await order.page(page.last?.token ?? range.end, page.rows.length))) return false
-      if (page.isEmpty) return true
-      after = page.last
+    for (let from: ReadPosition | null = null; ; ) {
+      const found: RowView[] = []
+      const options = { table: base, nowSeconds: rows.nowSeconds, range, limit: ROWS_PER_PAGE, pageBytes: PAGE_BYTES }
+      const page: ScanPage = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
+      await rows.read(page.command, page)
+      from = page.end
+      await this.#askOwners(base, views, found, order)
+      if (!(await order.page(from?.token ?? range.end, found.length))) return false
+      if (from === null) return true
     }
   }
 
@@ -220,14 +222,21 @@ export class ScrubWalk {
           if (wants?.({ view, key, clustering: Buffer.from(wanted.clustering) }) === false) continue
           const entry = mutationOf({ view, key }, wanted)
           const { high, low } = tokenOf(key)
-          for (const owner of snapshot.placement(view.keyspace, high, low).read) byOwner.set(owner, [...(byOwner.get(owner) ?? []), entry])
+          for (const owner of snapshot.placement(view.keyspace, high, low).read) {
+            const entries = byOwner.get(owner) ?? []
+            entries.push(entry)
+            byOwner.set(owner, entries)
+          }
         }
       }
     }
     await Promise.all([...byOwner].map(async ([owner, entries]) => {
-      const answer = await this.#options.messages.ask(owner, QUESTION.compare, Buffer.concat([flags, ...entries]), COMPARE_TIMEOUT_MS)
-      if (answer === null) counts.unsure += entries.length
-      else addCounts(counts, JSON.parse(answer.payload.toString()) as ScrubCounts)
+      for (const part of inMessages(entries)) {
+        const payload = Buffer.concat([flags, ...part])
+        const answer = await this.#options.messages.ask(owner, QUESTION.compare, payload, COMPARE_TIMEOUT_MS)
+        if (answer === null) counts.unsure += part.length
+        else addCounts(counts, JSON.parse(answer.payload.toString()) as ScrubCounts)
+      }
     }))
   }
 
@@ -253,6 +262,22 @@ export class ScrubWalk {
     if (counts.mended > 0) await new Promise<void>((resolve) => store().onDurable(store().lastPosition(), resolve))
     return counts
   }
+}
+
+/** Splits entries into lists of at most PAGE_BYTES. A larger entry goes alone. */
+function* inMessages(entries: readonly Buffer[]): Generator<Buffer[]> {
+  let part: Buffer[] = []
+  let bytes = 0
+  for (const entry of entries) {
+    if (part.length > 0 && bytes + entry.length > PAGE_BYTES) {
+      yield part
+      part = []
+      bytes = 0
+    }
+    part.push(entry)
+    bytes += entry.length
+  }
+  if (part.length > 0) yield part
 }
 
 /** Null for a view that is not known here. */
@@ -300,43 +325,6 @@ export class EntryPage implements RowSink {
     const entry = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     this.entries.push({ view: this.#view, key: this.#key, clustering: Buffer.from(entry.clustering), entry })
     return true
-  }
-  partitionEnd(): void {}
-}
-
-/** What one read of a range of the base has found, and where the next one goes on. */
-class BasePage implements RowSink {
-  readonly rows: RowView[] = []
-  last: ReadCommand["after"]
-  /** Nothing came that was not there before. */
-  isEmpty = true
-  readonly #views: RowViewSink
-  readonly #hasClustering: boolean
-  #token: Token = { high: 0, low: 0 }
-  #key: Buffer = Buffer.alloc(0)
-
-  constructor(table: TableSchema, after: ReadCommand["after"]) {
-    this.#views = new RowViewSink(table, (row) => this.rows.push(row))
-    this.#hasClustering = table.clustering.length > 0
-    this.last = after
-  }
-  partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
-    this.#token = { high: token.high, low: token.low }
-    this.#key = Buffer.from(key)
-    this.#views.partition(this.#token, key, deletion)
-    if (this.last !== null && this.#key.equals(this.last.key)) return
-    this.isEmpty = false
-    this.last = { token: this.#token, key: this.#key, clustering: null }
-  }
-  rangeTombstone(tombstone: RangeTombstone): void {
-    this.#views.rangeTombstone(tombstone)
-  }
-  row(bytes: Uint8Array, from: number, to: number): boolean {
-    const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    if ((itemFlags(source, from) & FLAG.static) !== 0) return true
-    this.isEmpty = false
-    if (this.#hasClustering) this.last = { token: this.#token, key: this.#key, clustering: Buffer.from(source.subarray(clusteringStart(from), clusteringEnd(source, from))) }
-    return this.#views.row(bytes, from, to)
   }
   partitionEnd(): void {}
 }
