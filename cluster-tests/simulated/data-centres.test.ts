@@ -1,4 +1,5 @@
-// Quorum writes through membership changes in one and in several data centres, and the procedures that add and remove one.
+// Quorum writes through membership changes in one and in several data centres, and the procedures that add and remove
+// one.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -10,17 +11,23 @@ const KEYS = Array.from({ length: ROWS }, (_, k) => k)
 const ALL_ROWS = firstRows(ROWS)
 
 function across(factors: Readonly<Record<string, number>>): string {
-  return `{'class': 'NetworkTopologyStrategy', ${Object.entries(factors).map(([name, factor]) => `'${name}': ${factor}`).join(", ")}}`
+  const options = Object.entries(factors).map(([name, factor]) => `'${name}': ${factor}`)
+  return `{'class': 'NetworkTopologyStrategy', ${options.join(", ")}}`
 }
 
 function simple(factor: number): string {
   return `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
 }
 
-/** Nodes up to `inFirst` are in dc1, the others in dc2. They keep no hints, so a replica that misses a write lacks it. */
-async function start(nodes: number, inFirst: number, replication: string, more: (node: number) => Partial<NodeConfig> = () => ({})): Promise<SimulatedCluster> {
-  const configure = (node: number): Partial<NodeConfig> =>
-    ({ tokensPerNode: 2, autoSnapshot: true, autoRepair: false, dataCenter: node <= inFirst ? "dc1" : "dc2", ...more(node) })
+/**
+ * Nodes up to `inFirst` are in dc1, the others in dc2. They keep no hints, so a replica that misses a write lacks it.
+ */
+async function start(
+  nodes: number, inFirst: number, replication: string, more: (node: number) => Partial<NodeConfig> = () => ({}),
+): Promise<SimulatedCluster> {
+  const configure = (node: number): Partial<NodeConfig> => ({
+    tokensPerNode: 2, autoSnapshot: true, autoRepair: false, dataCenter: node <= inFirst ? "dc1" : "dc2", ...more(node),
+  })
   const cluster = await SimulatedCluster.start({ seed: 1, nodes, simulation: JOBS, warned: () => undefined, configure })
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
@@ -33,7 +40,9 @@ function alter(cluster: SimulatedCluster, replication: string): Promise<string[]
 }
 
 /** Writes ALL_ROWS through a node while others are down. */
-async function writeWithout(cluster: SimulatedCluster, down: readonly number[], node: number, level: Consistency): Promise<void> {
+async function writeWithout(
+  cluster: SimulatedCluster, down: readonly number[], node: number, level: Consistency,
+): Promise<void> {
   for (const one of down) cluster.kill(one)
   await cluster.sleep(3000)
   for (const k of KEYS) await run(cluster, node, `INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`, level)
@@ -60,11 +69,14 @@ async function holders(cluster: SimulatedCluster, ...nodes: number[]): Promise<n
 }
 
 /** How many of the rows a conditional insert finds missing, and writes. */
-async function insertIfAbsent(cluster: SimulatedCluster, node: number, consistency: Consistency, serialConsistency: Consistency): Promise<number> {
+async function insertIfAbsent(
+  cluster: SimulatedCluster, node: number, consistency: Consistency, serialConsistency: Consistency,
+): Promise<number> {
   let applied = 0
   for (const k of KEYS) {
     const text = `INSERT INTO ks.t (k, v) VALUES (${k}, ${k}) IF NOT EXISTS`
-    applied += (await cluster.wait(cluster.client(node).query(text, { consistency, serialConsistency }))).rows[0]![0]![0]!
+    const { rows } = await cluster.wait(cluster.client(node).query(text, { consistency, serialConsistency }))
+    applied += rows[0]![0]![0]!
   }
   return applied
 }
@@ -82,7 +94,7 @@ test("a node that joins after a removal gets what only one of the two remaining 
 
 test.each([
   ["localQuorum", 2, 3], ["localQuorum", 3, 2], ["eachQuorum", 2, 3], ["eachQuorum", 3, 2],
-] as const)("a write at %s that node %i missed is at a local quorum after a removal and a join", async (level, lacking, holding) => {
+] as const)("a write at %s that node %i missed survives a removal and a join", async (level, lacking, holding) => {
   const cluster = await start(4, 1, across({ dc1: 1, dc2: 3 }))
   await writeWithout(cluster, [lacking], 4, CONSISTENCY[level])
   // The other data centre must not be what saves the write.
@@ -96,7 +108,7 @@ test.each([
   expect(await insertIfAbsent(cluster, 5, CONSISTENCY.localQuorum, CONSISTENCY.localSerial)).toBe(0)
 })
 
-test("a factor that is lowered to the number of remaining nodes first brings every write to a quorum of them", async () => {
+test("a factor that is lowered to the number of remaining nodes first brings every write to them", async () => {
   const cluster = await start(5, 5, simple(5))
   await writeWithout(cluster, [1, 2], 3, CONSISTENCY.quorum)
   await lose(cluster, 4, 5)
@@ -106,12 +118,14 @@ test("a factor that is lowered to the number of remaining nodes first brings eve
   expect(await holders(cluster, 1, 2, 3)).toBe(3)
 })
 
-test("a lost data centre is removed node by node and dropped from the keyspace, and no QUORUM write is lost", async () => {
+test("a lost data centre is removed node by node and then dropped, and no QUORUM write is lost", async () => {
   const cluster = await start(5, 3, across({ dc1: 3, dc2: 2 }))
   await writeWithout(cluster, [1, 2], 3, CONSISTENCY.quorum)
   await lose(cluster, 4, 5)
   await run(cluster, 1, "DELETE FROM ks.t WHERE k = -1", CONSISTENCY.localQuorum)
-  await expect(run(cluster, 1, "DELETE FROM ks.t WHERE k = -1", CONSISTENCY.eachQuorum)).rejects.toThrow("Cannot achieve consistency level EACH_QUORUM")
+  await expect(run(cluster, 1, "DELETE FROM ks.t WHERE k = -1", CONSISTENCY.eachQuorum)).rejects.toThrow(
+    "Cannot achieve consistency level EACH_QUORUM",
+  )
   await alter(cluster, across({ dc1: 3 }))
   await untilMembers(cluster, 3)
   cluster.kill(3)
@@ -132,7 +146,8 @@ test("a lost data centre is dropped from the keyspace first, and its nodes are r
 
 test("Cassandra's procedures add a data centre and remove the first one", async () => {
   const cluster = await start(2, 2, across({ dc1: 2 }))
-  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await run(cluster, 1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
   expect(await insertIfAbsent(cluster, 1, CONSISTENCY.localQuorum, CONSISTENCY.localSerial)).toBe(ROWS)
   for (const node of [3, 4]) await cluster.restart(node)
   for (const name of ["system_auth", "system_distributed", "system_traces", "ks"]) {
@@ -146,7 +161,8 @@ test("Cassandra's procedures add a data centre and remove the first one", async 
     await run(cluster, 1, `ALTER KEYSPACE ${name} WITH replication = ${across({ dc2: 2 })}`)
   }
   await operate(cluster, 2, "decommission")
-  const snapshots = async (node: number): Promise<unknown> => (await operate(cluster, node, "listsnapshots"))["snapshots"]
+  const snapshots = async (node: number): Promise<unknown> =>
+    (await operate(cluster, node, "listsnapshots"))["snapshots"]
   expect([await snapshots(1), await snapshots(3)]).toMatchObject([[{ keyspace: "ks", table: "t" }], []])
   await operate(cluster, 1, "decommission")
   await untilMembers(cluster, 2)
@@ -154,10 +170,13 @@ test("Cassandra's procedures add a data centre and remove the first one", async 
 })
 
 test("no command leaves a keyspace without a replica while a live node has its data", async () => {
-  const cluster = await start(4, 2, across({ dc2: 1 }), (node) => (node === 4 ? { dataCenter: "dc3", joinRing: false } : {}))
+  const cluster = await start(4, 2, across({ dc2: 1 }), (node) =>
+    (node === 4 ? { dataCenter: "dc3", joinRing: false } : {}))
   await writeWithout(cluster, [], 3, CONSISTENCY.one)
   await expect(alter(cluster, across({ dc3: 1 }))).rejects.toThrow("its data would be left with no replica")
-  await expect(operate(cluster, 3, "decommission", { force: "" })).rejects.toThrow("Decommission would leave keyspace ks with no replica")
+  await expect(operate(cluster, 3, "decommission", { force: "" })).rejects.toThrow(
+    "Decommission would leave keyspace ks with no replica",
+  )
   // As if the command had been checked before another change took effect.
   await cluster.change({ kind: "beginMove", move: { kind: "leave", node: 3, replaced: 0 }, descriptor: null })
   await untilMembers(cluster, 4)
@@ -166,8 +185,12 @@ test("no command leaves a keyspace without a replica while a live node has its d
   cluster.kill(3)
   await cluster.sleep(3000)
   await alter(cluster, across({ dc2: 1 }))
-  await expect(operate(cluster, 1, "removenode", { host: "10.0.0.3" })).rejects.toThrow("Removing 10.0.0.3 would leave keyspace ks with no replica")
-  await expect(operate(cluster, 1, "assassinate", { address: "10.0.0.3" })).rejects.toThrow("would leave keyspace ks with no replica")
+  await expect(operate(cluster, 1, "removenode", { host: "10.0.0.3" })).rejects.toThrow(
+    "Removing 10.0.0.3 would leave keyspace ks with no replica",
+  )
+  await expect(operate(cluster, 1, "assassinate", { address: "10.0.0.3" })).rejects.toThrow(
+    "would leave keyspace ks with no replica",
+  )
   await operate(cluster, 1, "abortreplication")
   await operate(cluster, 1, "removenode", { host: "10.0.0.3" })
   await untilMembers(cluster, 3)

@@ -7,12 +7,19 @@ import { JOBS, firstRows, operate, rowsOf, run, startMembers, startOperation, un
 
 const ROWS = 16
 
-function start(nodes: number, factor: number, configure: (node: number) => Partial<NodeConfig> = () => ({})): Promise<SimulatedCluster> {
-  return startMembers({ seed: 1, nodes, factor, rows: ROWS, configure: (node) => ({ tokensPerNode: 2, autoSnapshot: true, ...configure(node) }) })
+function start(
+  nodes: number, factor: number, configure: (node: number) => Partial<NodeConfig> = () => ({}),
+): Promise<SimulatedCluster> {
+  return startMembers({
+    seed: 1, nodes, factor, rows: ROWS,
+    configure: (node) => ({ tokensPerNode: 2, autoSnapshot: true, ...configure(node) }),
+  })
 }
 
 function alter(cluster: SimulatedCluster, factor: number): Promise<string[]> {
-  return run(cluster, 1, `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+  return run(
+    cluster, 1, `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
+  )
 }
 
 function factorOf(cluster: SimulatedCluster): string | undefined {
@@ -56,14 +63,18 @@ async function mark(cluster: SimulatedCluster, from: number, to: number): Promis
 type Step = (cluster: SimulatedCluster) => Promise<unknown>
 
 const MOVEMENTS: readonly (readonly [string, Step, Step])[] = [
-  ["abortdecommission", (cluster) => operate(cluster, 4, "decommission"), (cluster) => operate(cluster, 1, "abortdecommission", { ip: "10.0.0.4" })],
+  [
+    "abortdecommission",
+    (cluster) => operate(cluster, 4, "decommission"),
+    (cluster) => operate(cluster, 1, "abortdecommission", { ip: "10.0.0.4" }),
+  ],
   [
     "abortmove",
     (cluster) => operate(cluster, 4, "move", { token: String(BigInt(cluster.state.nodes[0]!.tokens[0]!) + 1n) }),
     (cluster) => operate(cluster, 4, "abortmove"),
   ],
-  ["abortreplication of a raised factor", (cluster) => alter(cluster, 3), (cluster) => operate(cluster, 2, "abortreplication")],
-  ["abortmovement of a lowered factor", (cluster) => alter(cluster, 1), (cluster) => operate(cluster, 2, "abortmovement")],
+  ["abortreplication", (cluster) => alter(cluster, 3), (cluster) => operate(cluster, 2, "abortreplication")],
+  ["abortmovement", (cluster) => alter(cluster, 1), (cluster) => operate(cluster, 2, "abortmovement")],
   ["ALTER KEYSPACE back", (cluster) => alter(cluster, 3), (cluster) => alter(cluster, 2)],
 ]
 
@@ -80,7 +91,9 @@ test.each(MOVEMENTS)("%s keeps every write, and leaves no stale copy and no snap
   await untilMembers(cluster, 4)
   expect([ring(), factorOf(cluster)]).toEqual([before, "2"])
   for (const node of [1, 2, 3, 4]) {
-    for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, node, table, CONSISTENCY.one)).toEqual(firstRows(2 * ROWS))
+    for (const table of ["t", "by_v"]) {
+      expect(await rowsOf(cluster, node, table, CONSISTENCY.one)).toEqual(firstRows(2 * ROWS))
+    }
     expect([await foreignKeys(cluster, node), await snapshotsOf(cluster, node)]).toEqual([[], []])
   }
 })
@@ -91,9 +104,12 @@ test("abortbootstrap ends a joining node that is alive with a clear message", as
   const joining = cluster.startNode(4).then(() => "it serves", (error: Error) => error.message)
   await cluster.simulation.run(() => cluster.state.move?.done.includes(4) === true, { maxMs: 30_000 })
   await expect(operate(cluster, 1, "abortbootstrap")).rejects.toThrow("Either --node or --ip needs to be set")
-  await expect(operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.2" })).rejects.toThrow("since it is not bootstrapping")
+  await expect(operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.2" })).rejects.toThrow(
+    "since it is not bootstrapping",
+  )
   await expect(operate(cluster, 1, "abortdecommission")).rejects.toThrow("No decommission is in progress")
-  expect(await operate(cluster, 2, "abortbootstrap", { node: cluster.state.nodes[3]!.hostId })).toEqual({ aborted: "bootstrap of 10.0.0.4" })
+  expect(await operate(cluster, 2, "abortbootstrap", { node: cluster.state.nodes[3]!.hostId }))
+    .toEqual({ aborted: "bootstrap of 10.0.0.4" })
   expect(await cluster.wait(joining)).toContain("The bootstrap of this node was aborted")
   await untilMembers(cluster, 3)
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual(firstRows(ROWS))
@@ -121,33 +137,41 @@ test("a movement cannot be aborted once the new owners are read", async () => {
   const release = hold(cluster, "switch")
   await operate(cluster, 3, "decommission")
   await cluster.simulation.run(() => cluster.state.move?.step === "switch", { maxMs: 30_000 })
-  await expect(operate(cluster, 1, "abortmovement")).rejects.toThrow("The decommission of 10.0.0.3 can no longer be aborted")
+  await expect(operate(cluster, 1, "abortmovement")).rejects.toThrow(
+    "The decommission of 10.0.0.3 can no longer be aborted",
+  )
   release()
   await untilMembers(cluster, 2)
 })
 
-test("beside an older release, a decommission is aborted by an entry that it knows, and a replication change is not", async () => {
+test("beside an older release, a decommission can be aborted and a replication change cannot", async () => {
   const cluster = await start(3, 1)
   hold(cluster)
-  for (const { metadata } of cluster.running) vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
+  for (const { metadata } of cluster.running) {
+    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
+  }
   await operate(cluster, 3, "decommission")
   await operate(cluster, 1, "abortmovement")
   expect(cluster.state.move).toMatchObject({ step: "clean" })
   expect(cluster.state.move).not.toHaveProperty("isAborted")
   await alter(cluster, 2)
-  await expect(operate(cluster, 1, "abortmovement")).rejects.toThrow("requires every node to be upgraded: 10.0.0.2:7000")
+  await expect(operate(cluster, 1, "abortmovement")).rejects.toThrow(
+    "requires every node to be upgraded: 10.0.0.2:7000",
+  )
 })
 
 // Rows of a table with an index are streamed through the commit log, the others as SSTables.
-test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk says so and is taken back, %s an index", async (index) => {
+test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk is taken back, %s an index", async (index) => {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined, configure: () => ({ tokensPerNode: 2 }),
+    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    configure: () => ({ tokensPerNode: 2 }),
   })
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int, pad blob)")
   if (index === "with") await run(cluster, 1, "CREATE INDEX ON ks.t (v)")
   for (let k = 0; k < 40; k++) {
-    await run(cluster, 1, `INSERT INTO ks.t (k, v, pad) VALUES (${k}, ${k}, 0x${Buffer.from(cluster.simulation.random.bytes(10_000)).toString("hex")})`)
+    const pad = Buffer.from(cluster.simulation.random.bytes(10_000)).toString("hex")
+    await run(cluster, 1, `INSERT INTO ks.t (k, v, pad) VALUES (${k}, ${k}, 0x${pad})`)
   }
   for (const node of [1, 2, 3]) await operate(cluster, node, "flush", { keyspace: "ks" })
   const disk = cluster.simulation.disk(3)
@@ -155,8 +179,12 @@ test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk says so and 
   await alter(cluster, 3)
   await cluster.sleep(3000)
   const failures = [expect.stringMatching(/^10\.0\.0\.3: Streaming failed: not enough disk space/)]
-  for (const verb of ["netstats", "moveprogress"]) for (const node of [1, 3]) expect(await operate(cluster, node, verb)).toMatchObject({ failures })
-  await expect(operate(cluster, 2, "rebuild")).rejects.toThrow(/The replication change is stuck: 10\.0\.0\.3: Streaming failed: not enough disk space/)
+  for (const verb of ["netstats", "moveprogress"]) {
+    for (const node of [1, 3]) expect(await operate(cluster, node, verb)).toMatchObject({ failures })
+  }
+  await expect(operate(cluster, 2, "rebuild")).rejects.toThrow(
+    /The replication change is stuck: 10\.0\.0\.3: Streaming failed: not enough disk space/,
+  )
   await alter(cluster, 1)
   await untilMembers(cluster, 3)
   expect(await operate(cluster, 1, "netstats")).toMatchObject({ failures: [] })
@@ -164,8 +192,10 @@ test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk says so and 
   expect(await rowsOf(cluster, 4, "t")).toEqual(firstRows(40))
 })
 
-test("a movement is aborted although a node cannot even store the metadata, and the others name that node", async () => {
-  const cluster = await startMembers({ seed: 1, nodes: 3, factor: 1, rows: ROWS, onError: () => undefined, configure: () => ({ tokensPerNode: 2 }) })
+test("a movement is aborted although a node cannot store the metadata, and the others name that node", async () => {
+  const cluster = await startMembers({
+    seed: 1, nodes: 3, factor: 1, rows: ROWS, onError: () => undefined, configure: () => ({ tokensPerNode: 2 }),
+  })
   const disk = cluster.simulation.disk(3)
   disk.capacityBytes = disk.usedBytes
   await alter(cluster, 3)
@@ -179,33 +209,42 @@ test("a movement is aborted although a node cannot even store the metadata, and 
   expect(await rowsOf(cluster, 3, "t")).toEqual(firstRows(ROWS))
 })
 
-test.each(["t", "paxos"])("a stream of %s that makes no progress shows its reason, to a rebuild too, until it recovers", async (name) => {
+test.each(["t", "paxos"])("a stream of %s that makes no progress shows its reason until it recovers", async (name) => {
   const cluster = await start(2, 1)
   const { store } = cluster.node(2)
   const read = store.read.bind(store)
   const damaged = vi.spyOn(store, "read").mockImplementation((command, sink) =>
-    (command.table.name === name ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" })) : read(command, sink)))
+    (command.table.name === name
+      ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" }))
+      : read(command, sink)))
   await alter(cluster, 2)
   await cluster.simulation.run(() => cluster.node(2).parts.mover.failures.size > 0, { maxMs: 60_000 })
   const reason = `Streaming \\w+\\.${name} range .* from 10\\.0\\.0\\.2 made no progress`
-  expect(await operate(cluster, 2, "moveprogress")).toMatchObject({ failures: [expect.stringMatching(`^10.0.0.1: Streaming failed: ${reason}`)] })
+  expect(await operate(cluster, 2, "moveprogress"))
+    .toMatchObject({ failures: [expect.stringMatching(`^10.0.0.1: Streaming failed: ${reason}`)] })
   damaged.mockRestore()
   await untilMembers(cluster, 2)
   vi.spyOn(store, "read").mockImplementation((command, sink) =>
-    (command.table.name === name ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" })) : read(command, sink)))
-  await expect(operate(cluster, 1, "rebuild", { keyspace: "ks" })).rejects.toThrow(new RegExp(`^Error while rebuilding node: ${reason}`))
+    (command.table.name === name
+      ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" }))
+      : read(command, sink)))
+  await expect(operate(cluster, 1, "rebuild", { keyspace: "ks" })).rejects.toThrow(
+    new RegExp(`^Error while rebuilding node: ${reason}`),
+  )
 })
 
 test("nodes join after an abort although another one cannot clean up", async () => {
   const cluster = await start(3, 1)
   const release = hold(cluster)
   await alter(cluster, 2)
-  const stuck = vi.spyOn(cluster.node(3).store.operations!, "cleanUp").mockRejectedValue(Object.assign(new Error("full"), { name: "DiskFullError" }))
+  const stuck = vi.spyOn(cluster.node(3).store.operations!, "cleanUp")
+    .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskFullError" }))
   await operate(cluster, 1, "abortmovement")
   release()
   await cluster.restart(4)
   await cluster.sleep(2000)
-  expect(await operate(cluster, 4, "netstats")).toMatchObject({ mode: "NORMAL", failures: ["10.0.0.3: Cleanup failed: full"] })
+  expect(await operate(cluster, 4, "netstats"))
+    .toMatchObject({ mode: "NORMAL", failures: ["10.0.0.3: Cleanup failed: full"] })
   await cluster.restart(5)
   stuck.mockRestore()
   await untilMembers(cluster, 5)
@@ -220,10 +259,12 @@ test("a rebuild needs a source in every quorum, and can be stopped while it wait
   await cluster.sleep(1000)
   expect(await operate(cluster, 2, "abortmovement")).toEqual({ aborted: "rebuild" })
   expect(await cluster.wait(rebuilding)).toBe("The rebuild was aborted")
-  await expect(operate(cluster, 2, "rebuild", { keyspace: "ks" })).rejects.toThrow("Unable to find sufficient sources for streaming keyspace ks: 10.0.0.3 is down")
+  await expect(operate(cluster, 2, "rebuild", { keyspace: "ks" })).rejects.toThrow(
+    "Unable to find sufficient sources for streaming keyspace ks: 10.0.0.3 is down",
+  )
 })
 
-test.each([[2, 3], [3, 2]])("--replace during ALTER KEYSPACE from %i to %i takes the dead node's place", async (from, to) => {
+test.each([[2, 3], [3, 2]])("--replace works during ALTER KEYSPACE from %i to %i", async (from, to) => {
   const cluster = await start(3, from, (node) => (node === 4 ? { replace: "10.0.0.3" } : {}))
   const { tokens } = cluster.state.nodes[2]!
   await kill(cluster, 3)
@@ -266,8 +307,10 @@ test("decommission, cleanup and a second ALTER KEYSPACE wait for a movement in p
   const release = hold(cluster)
   await alter(cluster, 2)
   const waiting = Promise.all([
-    startOperation(cluster, 4, "decommission"), startOperation(cluster, 2, "cleanup"), startOperation(cluster, 3, "rebuild"),
-    cluster.client(1).query("ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"),
+    startOperation(cluster, 4, "decommission"), startOperation(cluster, 2, "cleanup"),
+    startOperation(cluster, 3, "rebuild"),
+    cluster.client(1)
+      .query("ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"),
   ])
   await cluster.sleep(1000)
   release()
@@ -286,10 +329,13 @@ test("cleanup after a lowered factor takes a snapshot first, and removes nothing
   const cluster = await start(3, 3, (node) => ({ autoSnapshot: node !== 3 }))
   await run(cluster, 1, "CREATE TABLE ks.scratch (k int PRIMARY KEY) WITH allow_auto_snapshot = false")
   await mark(cluster, 0, ROWS)
-  const failing = vi.spyOn(cluster.node(2).store.operations!, "snapshot").mockRejectedValue(Object.assign(new Error("full"), { name: "DiskError" }))
+  const failing = vi.spyOn(cluster.node(2).store.operations!, "snapshot")
+    .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskError" }))
   await alter(cluster, 1)
   await cluster.sleep(5000)
-  await expect(operate(cluster, 2, "cleanup")).rejects.toThrow("Not safe to run cleanup. The replication change is stuck: 10.0.0.2: Cleanup failed: full")
+  await expect(operate(cluster, 2, "cleanup")).rejects.toThrow(
+    "Not safe to run cleanup. The replication change is stuck: 10.0.0.2: Cleanup failed: full",
+  )
   expect(await foreignKeys(cluster, 2)).not.toEqual([])
   failing.mockRestore()
   await untilMembers(cluster, 3)
@@ -301,5 +347,6 @@ test("cleanup after a lowered factor takes a snapshot first, and removes nothing
   const tables: string[][] = []
   for (const node of [1, 2, 3, 4]) tables.push((await snapshotsOf(cluster, node)).map(({ table }) => table))
   expect(tables).toEqual([["t"], ["t"], [], []])
-  expect(await operate(cluster, 2, "import", { keyspace: "ks", table: "t", snapshot: name })).toMatchObject({ rows: ROWS })
+  expect(await operate(cluster, 2, "import", { keyspace: "ks", table: "t", snapshot: name }))
+    .toMatchObject({ rows: ROWS })
 })

@@ -98,7 +98,8 @@ export function outsideQuorum(factor: number): number {
  * although no replica changes, if there are fewer nodes than the former factor. `dataCenters`: that of each replica.
  */
 export function weakensQuorums(former: Replication, next: Replication, dataCenters: readonly string[]): boolean {
-  const weakens = (replicas: number, from: number, to: number): boolean => Math.min(replicas - 1, outsideQuorum(from)) > outsideQuorum(to)
+  const weakens = (replicas: number, from: number, to: number): boolean =>
+    Math.min(replicas - 1, outsideQuorum(from)) > outsideQuorum(to)
   return weakens(dataCenters.length, former.factor, next.factor) || [...next.dataCenters].some(([name, factor]) =>
     weakens(dataCenters.filter((one) => one === name).length, former.dataCenters.get(name) ?? 0, factor))
 }

@@ -48,9 +48,20 @@ export type MoveChange =
   /** As `abandonMove`, for every kind of move: it also takes back ALTER KEYSPACE and removenode. */
   | { readonly kind: "abortMove"; readonly move: Epoch }
   /** A new node takes a dead one's place as a part of the replication move that is copying. */
-  | { readonly kind: "replaceInMove"; readonly move: Epoch; readonly replaced: number; readonly descriptor: NodeDescriptor }
+  | {
+      readonly kind: "replaceInMove"
+      readonly move: Epoch
+      readonly replaced: number
+      readonly descriptor: NodeDescriptor
+    }
   /** See Move.failures. `reason` null: the node makes progress again. */
-  | { readonly kind: "stepFailed"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number; readonly reason: string | null }
+  | {
+      readonly kind: "stepFailed"
+      readonly move: Epoch
+      readonly step: Move["step"]
+      readonly node: number
+      readonly reason: string | null
+    }
 
 /** What of the metadata state a move changes. */
 export interface Ownership {

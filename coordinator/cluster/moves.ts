@@ -41,7 +41,8 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
     case "stepFailed": {
       if (move.step !== change.step) throw new StaleSchemaError("the move has gone on")
       const { [change.node]: _, ...others } = move.failures ?? {}
-      return { move: { ...move, failures: change.reason === null ? others : { ...others, [change.node]: change.reason } } }
+      const failures = change.reason === null ? others : { ...others, [change.node]: change.reason }
+      return { move: { ...move, failures } }
     }
   }
 }
@@ -57,7 +58,9 @@ function begin(state: Ownership, { move, descriptor }: MoveChange & { kind: "beg
   const subject = kind === "join" || kind === "replication" ? 0 : kind === "replace" ? move.replaced : move.node
   const old = state.nodes.find(({ node }) => node === subject)
   const newcomer = kind === "join" || kind === "replace" ? descriptor : null
-  if (!mayBegin(state, kind === "replace" ? old : undefined, newcomer)) throw new StaleSchemaError("another move goes on")
+  if (!mayBegin(state, kind === "replace" ? old : undefined, newcomer)) {
+    throw new StaleSchemaError("another move goes on")
+  }
   if (subject !== 0 && old?.state !== "normal") throw new StaleSchemaError(`node ${subject} owns nothing`)
   if (kind === "leave" || kind === "tokens") checkNobodyLost(state)
   const changed = (node: NodeDescriptor): NodeDescriptor => {
@@ -75,7 +78,8 @@ function begin(state: Ownership, { move, descriptor }: MoveChange & { kind: "beg
   }
   // This move takes over the cleanup of one that has not ended, and with it the snapshots that are due.
   const dropped = state.move?.dropped
-  return { move: { ...beginning(move, epoch), ...(dropped === undefined ? {} : { dropped }) }, nodes: nodes.sort((a, b) => a.node - b.node) }
+  const begun = { ...beginning(move, epoch), ...(dropped === undefined ? {} : { dropped }) }
+  return { move: begun, nodes: nodes.sort((a, b) => a.node - b.node) }
 }
 
 /** The copy begins again, since the future owners have changed. */
@@ -91,7 +95,9 @@ function replaceInMove(
   // An earlier attempt to replace the same node has the same tokens, and is dropped.
   const others = state.nodes.filter(({ tokens }) => !tokens.some((token) => dead.tokens.includes(token)))
   const nodes: NodeDescriptor[] = [
-    ...others, { ...dead, state: "leaving", lost: "replace", epoch }, { ...descriptor, state: "joining", tokens: dead.tokens, epoch },
+    ...others,
+    { ...dead, state: "leaving", lost: "replace", epoch },
+    { ...descriptor, state: "joining", tokens: dead.tokens, epoch },
   ]
   return { move: beginning(move, epoch), nodes: nodes.sort((a, b) => a.node - b.node) }
 }
@@ -145,7 +151,8 @@ function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplic
   // The old owners own nothing more.
   const nodes = state.nodes.filter((node) => node.state !== "leaving")
     .map(({ nextTokens, ...node }): NodeDescriptor => ({ ...node, state: "normal", tokens: nextTokens ?? node.tokens }))
-  return { move: { ...atStep(move, "clean", since), ...(dropped === undefined ? {} : { dropped }) }, nodes, readReplications: {} }
+  const cleaning = { ...atStep(move, "clean", since), ...(dropped === undefined ? {} : { dropped }) }
+  return { move: cleaning, nodes, readReplications: {} }
 }
 
 /** What was copied in vain is removed: it gets no deletions any more. */
@@ -163,5 +170,6 @@ function abort(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
 }
 
 function formerOwners({ nodes }: Ownership): NodeDescriptor[] {
-  return nodes.filter((node) => node.state !== "joining").map(({ nextTokens: _, ...node }): NodeDescriptor => ({ ...node, state: "normal" }))
+  return nodes.filter((node) => node.state !== "joining")
+    .map(({ nextTokens: _, ...node }): NodeDescriptor => ({ ...node, state: "normal" }))
 }

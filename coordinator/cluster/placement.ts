@@ -162,7 +162,8 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
   // its smaller quorums could miss a write.
   if (readers !== null && !isSwitched && placements.every(({ read, next }) => next === read)) {
     const dataCenters = new Map(owned.map(({ node }) => [node.node, node.dataCenter]))
-    const isWeakened = [...interned.values()].some(({ read }) => weakensQuorums(readers, replication, read.map((node) => dataCenters.get(node) ?? "")))
+    const isWeakened = [...interned.values()]
+      .some(({ read }) => weakensQuorums(readers, replication, read.map((node) => dataCenters.get(node) ?? "")))
     if (!isWeakened) return buildRing(owned, { ...replication, readers: null }, since, false)
   }
   return { replication, high: Int32Array.from(tokens, ({ high }) => high), low: Uint32Array.from(tokens, ({ low }) => low), placements, only: first }

@@ -142,7 +142,8 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
 function formerReplication(state: MetadataState, epoch: Epoch): Partial<MetadataState> {
   const former = new Map(Object.entries(state.readReplications ?? {}))
   if (former.size === 0) return {}
-  const keyspaces = state.schema.keyspaces.map((keyspace) => ({ ...keyspace, replication: former.get(keyspace.name) ?? keyspace.replication }))
+  const keyspaces = state.schema.keyspaces.map((keyspace) =>
+    ({ ...keyspace, replication: former.get(keyspace.name) ?? keyspace.replication }))
   const schema = { ...state.schema, keyspaces }
   return { schema, schemaEpoch: epoch, replicationEpochs: replicationEpochs(state, schema, epoch) }
 }

@@ -4,7 +4,9 @@ import type { Snapshot } from "./cluster-metadata.ts"
 import { isLost } from "./moves.ts"
 import { type ReplicationOptions, factorOf, parseReplication } from "./replication.ts"
 
-/** Whether a keyspace with these options has a replica once the current move has ended and the node `without` is gone. */
+/**
+ * Whether a keyspace with these options has a replica once the current move has ended and the node `without` is gone.
+ */
 export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOptions, without = 0): boolean {
   const replication = parseReplication(options, 0)
   const willOwn = ({ node, state, lost, tokens, nextTokens = tokens }: NodeDescriptor): boolean =>
@@ -13,9 +15,9 @@ export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOption
 }
 
 /**
- * A keyspace that would have no replica left once the current move has ended and the node `without` is gone; null: none.
- * Only keyspaces with tables count, and only if a replica that is not lost has their data now. `isDead`: the data of
- * the node `without` is lost in any case.
+ * A keyspace that would have no replica left once the current move has ended and the node `without` is gone; null:
+ * none. Only keyspaces with tables count, and only if a replica that is not lost has their data now. `isDead`: the data
+ * of the node `without` is lost in any case.
  */
 export function strandedKeyspace(snapshot: Snapshot, without = 0, isDead = false): string | null {
   const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && node === without)

@@ -38,12 +38,15 @@ export function sourcesOfMove(snapshot: Snapshot, liveness: Liveness, keyspace: 
 
 /** `dataCenter` null: of any. */
 export function sourcesOfRebuild(
-  snapshot: Snapshot, liveness: Liveness, self: NodeId, { read }: Placement, dataCenter: string | null, keyspace: string,
+  snapshot: Snapshot, liveness: Liveness, self: NodeId, { read }: Placement, dataCenter: string | null,
+  keyspace: string,
 ): Sources {
   const isThere = (node: NodeId): boolean => dataCenter === null || snapshot.nodes.get(node)?.dataCenter === dataCenter
   const others = read.filter((node) => node !== self && !isLost(snapshot, node) && isThere(node))
   const replication = readReplication(snapshot, keyspace)
-  const groups = dataCenter === null ? quorumGroups(snapshot, replication, others) : [{ owners: others, factor: factorOf(replication, dataCenter) }]
+  const groups = dataCenter === null
+    ? quorumGroups(snapshot, replication, others)
+    : [{ owners: others, factor: factorOf(replication, dataCenter) }]
   return choose(liveness, groups, others.filter((node) => liveness.isAlive(node)))
 }
 
@@ -52,9 +55,13 @@ function readReplication(snapshot: Snapshot, keyspace: string): Replication {
   return replication.readers ?? replication
 }
 
-/** Each data centre for LOCAL_QUORUM and EACH_QUORUM, then all owners for QUORUM, which adds sources if a data centre is lost. */
+/**
+ * Each data centre for LOCAL_QUORUM and EACH_QUORUM, then all owners for QUORUM, which adds sources if a data centre is
+ * lost.
+ */
 function quorumGroups({ nodes }: Snapshot, replication: Replication, owners: readonly NodeId[]): QuorumGroup[] {
-  const local = [...replication.dataCenters].map(([name, factor]) => ({ owners: owners.filter((node) => nodes.get(node)?.dataCenter === name), factor }))
+  const local = [...replication.dataCenters]
+    .map(([name, factor]) => ({ owners: owners.filter((node) => nodes.get(node)?.dataCenter === name), factor }))
   return [...local, { owners, factor: replication.factor }]
 }
 

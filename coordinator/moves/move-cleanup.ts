@@ -16,7 +16,9 @@ export interface CleanupOptions {
 }
 
 /** Rejects with the first failure after all tables were tried: on a full disk, one table may make room for another. */
-export async function cleanUpAfterMove({ self, metadata, cleanUp, autoSnapshot }: CleanupOptions, goesOn: () => boolean): Promise<void> {
+export async function cleanUpAfterMove(
+  { self, metadata, cleanUp, autoSnapshot }: CleanupOptions, goesOn: () => boolean,
+): Promise<void> {
   const snapshot = metadata.current()
   let failure: unknown = null
   for (const { name, tables } of snapshot.schema.keyspaces.values()) {
@@ -27,7 +29,9 @@ export async function cleanUpAfterMove({ self, metadata, cleanUp, autoSnapshot }
       if ((table.kind !== "table" && table.kind !== "view") || !goesOn()) continue
       try {
         // The name is the same in every attempt, so that a half-cleaned table is not taken for the whole one.
-        if (isSnapshotDue(snapshot, name, self)) await autoSnapshot?.(table, `lowered-${snapshot.replication(name).since}-${table.name}`)
+        if (isSnapshotDue(snapshot, name, self)) {
+          await autoSnapshot?.(table, `lowered-${snapshot.replication(name).since}-${table.name}`)
+        }
         await cleanUp(table.id, owned)
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error

@@ -1,7 +1,9 @@
-// What the leader of the metadata log does for moves (cluster/moves.ts): it begins those that are queued, and starts the
-// next step when the nodes are done with the current one.
+// What the leader of the metadata log does for moves (cluster/moves.ts): it begins those that are queued, and starts
+// the next step when the nodes are done with the current one.
 import type { NodeId } from "../../runtime/network.ts"
-import { type ClusterMetadata, type Liveness, MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../cluster/cluster-metadata.ts"
+import {
+  type ClusterMetadata, type Liveness, MetadataUnavailableError, type Snapshot, StaleSchemaError,
+} from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move, MoveChange } from "../cluster/move.ts"
 import { isLost } from "../cluster/moves.ts"
@@ -48,7 +50,9 @@ export class MoveLeader {
     }
     if (!waitingFor.every((node) => move.done.includes(node))) return null
     // Commands refuse such a change, but two of them may have been checked at the same time on different nodes.
-    const stranded = move.step === "copy" && (move.kind === "replication" || move.kind === "leave") ? strandedKeyspace(snapshot) : null
+    const stranded = move.step === "copy" && (move.kind === "replication" || move.kind === "leave")
+      ? strandedKeyspace(snapshot)
+      : null
     if (stranded === null) return change
     if (isLegacy && move.kind === "replication") return null
     log(`Aborting the range movement: it would leave keyspace ${stranded} with no replica`)
@@ -78,7 +82,12 @@ export async function tryToPropose(metadata: ClusterMetadata, change: MoveChange
 
 function queuedMove(snapshot: Snapshot): MoveChange | null {
   const removed = [...snapshot.nodes.values()].find(({ lost }) => lost === "remove")
-  if (removed !== undefined) return { kind: "beginMove", move: { kind: "remove", node: removed.node, replaced: 0 }, descriptor: null }
-  const hasUnreadReplicas = [...snapshot.schema.keyspaces.keys()].some((keyspace) => snapshot.replication(keyspace).readers !== null)
-  return hasUnreadReplicas ? { kind: "beginMove", move: { kind: "replication", node: 0, replaced: 0 }, descriptor: null } : null
+  if (removed !== undefined) {
+    return { kind: "beginMove", move: { kind: "remove", node: removed.node, replaced: 0 }, descriptor: null }
+  }
+  const hasUnreadReplicas = [...snapshot.schema.keyspaces.keys()]
+    .some((keyspace) => snapshot.replication(keyspace).readers !== null)
+  return hasUnreadReplicas
+    ? { kind: "beginMove", move: { kind: "replication", node: 0, replaced: 0 }, descriptor: null }
+    : null
 }

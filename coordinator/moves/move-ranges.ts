@@ -40,7 +40,8 @@ export function missingRanges(
   return rangesWhere(snapshot, keyspace, ({ placement: { pending, read, next } }) => {
     if (pending.includes(node)) return true
     if (former === null || !next.includes(node)) return false
-    return read.some((owner) => !next.includes(owner)) || (!isLegacy && weakensQuorums(former, replication, read.map(dataCenterOf)))
+    return read.some((owner) => !next.includes(owner))
+      || (!isLegacy && weakensQuorums(former, replication, read.map(dataCenterOf)))
   })
 }
 
@@ -49,14 +50,18 @@ export function ownedRanges(snapshot: Snapshot, keyspace: string, node: NodeId):
   return rangesWhere(snapshot, keyspace, ({ placement }) => placement.write.includes(node))
 }
 
-/** Who has to be done before the move goes on from its step; null: it goes on by itself. `isLegacy`: see `missingRanges`. */
+/**
+ * Who has to be done before the move goes on from its step; null: it goes on by itself. `isLegacy`: see
+ * `missingRanges`.
+ */
 export function awaited(snapshot: Snapshot, isLegacy = false): readonly NodeId[] | null {
   const { move, nodes, schema } = snapshot
   if (move === null || move.step === "switch") return null
   const members = [...nodes.keys()].filter((node) => !isLost(snapshot, node))
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
   const keyspaces = [...schema.keyspaces.keys()]
-  const copying = members.filter((node) => keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0))
+  const copying = members.filter((node) =>
+    keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0))
   // Whoever leaves hands over what it has for others.
   return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying
 }
@@ -70,16 +75,22 @@ export function isKnownByQuorums(snapshot: Snapshot, knows: (node: NodeId) => bo
 /** REQUIRES: the switch step of a replication move. */
 export function droppedReplicas(snapshot: Snapshot): DroppedReplicas {
   return Object.fromEntries([...snapshot.formerReplications.keys()].map((keyspace) => {
-    const nodes = snapshot.ranges(keyspace).flatMap(({ placement: { read, write } }) => write.filter((node) => !read.includes(node)))
+    const nodes = snapshot.ranges(keyspace)
+      .flatMap(({ placement: { read, write } }) => write.filter((node) => !read.includes(node)))
     return [keyspace, [...new Set(nodes)]]
   }))
 }
 
-/** Whether ALTER KEYSPACE has taken ranges of the keyspace from the node, which has yet to take its snapshot and clean up. */
+/**
+ * Whether ALTER KEYSPACE has taken ranges of the keyspace from the node, which has yet to take its snapshot and clean
+ * up.
+ */
 export function isSnapshotDue(snapshot: Snapshot, keyspace: string, node: NodeId): boolean {
   const { move, schemaDescriptor: { keyspaces } } = snapshot
   if (move?.step !== "clean" || move.done.includes(node)) return false
-  if (move.dropped !== undefined) return Object.hasOwn(move.dropped, keyspace) && move.dropped[keyspace]?.includes(node) === true
+  if (move.dropped !== undefined) {
+    return Object.hasOwn(move.dropped, keyspace) && move.dropped[keyspace]?.includes(node) === true
+  }
   // Beside an older release the move does not say what was lowered: any of the users' keyspaces may have been.
   return move.kind === "replication" && move.isAborted !== true && keyspaces.some(({ name }) => name === keyspace)
 }

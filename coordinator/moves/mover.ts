@@ -151,7 +151,8 @@ export class Mover {
     const snapshot = metadata.current()
     const write = (value: unknown): Promise<void> => checkpoint.write(value).then(() => this.#failure.recovered(move))
     const copying = this.#copyAll({
-      title: nameOf(move), snapshot, checkpoint: new Checkpoint({ read: () => checkpoint.read(), write }, move.epoch), goesOn,
+      title: nameOf(move), snapshot, goesOn,
+      checkpoint: new Checkpoint({ read: () => checkpoint.read(), write }, move.epoch),
       rangesOf: (keyspace, kind) => missingRanges(snapshot, keyspace, self, kind),
       sourcesOf: (keyspace, placement, isView) => sourcesOfMove(metadata.current(), liveness, keyspace, placement, isView),
     })
@@ -161,7 +162,8 @@ export class Mover {
 
   async #copyAll(plan: OwnershipCopyPlan): Promise<void> {
     const { diskSpace } = this.#options
-    const copying = new OwnershipCopy(diskSpace === undefined ? this.#options : withinDiskSpace(this.#options, diskSpace), plan)
+    const deps = diskSpace === undefined ? this.#options : withinDiskSpace(this.#options, diskSpace)
+    const copying = new OwnershipCopy(deps, plan)
     this.#copying = copying
     try {
       await copying.run()
@@ -179,7 +181,9 @@ export class Mover {
     await this.#rebuild.settledBefore(since)
     const deadlineMs = clock.monotonicMs() + SENDERS_TIMEOUT_MS
     const isBehind = (node: NodeId): boolean => liveness.isAlive(node) && metadata.appliedEpoch(node) < since
-    while (goesOn() && [...metadata.current().nodes.keys()].some(isBehind) && clock.monotonicMs() < deadlineMs) await clock.sleep(PAUSE_MS)
+    while (goesOn() && [...metadata.current().nodes.keys()].some(isBehind) && clock.monotonicMs() < deadlineMs) {
+      await clock.sleep(PAUSE_MS)
+    }
     await this.#options.writesSettled()
     await cleanUpAfterMove(this.#options, goesOn)
   }

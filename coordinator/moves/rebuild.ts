@@ -1,4 +1,5 @@
-// `nodetool rebuild`: streams again all that this node owns, for a node that may lack something. Ownership does not change.
+// `nodetool rebuild`: streams again all that this node owns, for a node that may lack something. Ownership does not
+// change.
 import type { Epoch } from "../../data/schema.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -79,7 +80,8 @@ export class Rebuild {
     const { self, rebuilding, metadata } = this.#options
     const snapshot = metadata.current()
     const names = [...snapshot.schema.keyspaces.keys()]
-    const goesOn = (): boolean => !this.#isAborted && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
+    const goesOn = (): boolean =>
+      !this.#isAborted && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
     this.#downSinceMs.clear()
     await this.#copy({
       title: "Rebuild", snapshot, checkpoint: new Checkpoint(rebuilding, 0), goesOn,
@@ -103,7 +105,9 @@ export class Rebuild {
       this.#downSinceMs.set(node, sinceMs)
       if (nowMs - sinceMs < SOURCE_TIMEOUT_MS) continue
       const address = snapshot.nodes.get(node)?.listenAddress
-      throw new InsufficientSourcesError(`Unable to find sufficient sources for streaming keyspace ${keyspace}: ${address} is down`)
+      throw new InsufficientSourcesError(
+        `Unable to find sufficient sources for streaming keyspace ${keyspace}: ${address} is down`,
+      )
     }
     return sources
   }

@@ -1,5 +1,5 @@
-// Why this node's part of a move keeps failing. The reason goes to the node's log and into the metadata, so that a command
-// that waits for the move on any other node can show it.
+// Why this node's part of a move keeps failing. The reason goes to the node's log and into the metadata, so that a
+// command that waits for the move on any other node can show it.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
@@ -32,7 +32,9 @@ export class StepFailure {
     this.#options = options
   }
 
-  /** By node, for the current step. This node's own reason is there even if its disk cannot store the metadata entry. */
+  /**
+   * By node, for the current step. This node's own reason is there even if its disk cannot store the metadata entry.
+   */
   get reasons(): ReadonlyMap<NodeId, string> {
     const { self, metadata, liveness, clock } = this.#options
     const { move, nodes } = metadata.current()
@@ -40,7 +42,9 @@ export class StepFailure {
     if (this.#last !== null && this.#last.move.since === move?.since) reasons.set(self, this.#last.reason)
     if (this.#seen.since === move?.since && clock.monotonicMs() - this.#seen.atMs >= APPLY_TIMEOUT_MS) {
       for (const { node, tokens } of nodes.values()) {
-        if (tokens.length > 0 && liveness.isAlive(node) && metadata.appliedEpoch(node) < move.since) reasons.set(node, NOT_APPLIED)
+        if (tokens.length > 0 && liveness.isAlive(node) && metadata.appliedEpoch(node) < move.since) {
+          reasons.set(node, NOT_APPLIED)
+        }
       }
     }
     return new Map([...reasons].filter(([node]) => move?.done.includes(node) === false))
@@ -54,7 +58,8 @@ export class StepFailure {
     const { clock, log } = this.#options
     const atMs = clock.monotonicMs()
     if (this.#last?.move.since === move.since && atMs - this.#last.atMs < REPORT_INTERVAL_MS) return
-    const reason = `${move.step === "clean" ? "Cleanup" : "Streaming"} failed: ${error.message}`.slice(0, MAX_REASON_LENGTH)
+    const work = move.step === "clean" ? "Cleanup" : "Streaming"
+    const reason = `${work} failed: ${error.message}`.slice(0, MAX_REASON_LENGTH)
     this.#last = { move, reason, atMs }
     log(`${title}: ${reason}; trying again`)
     this.#publish(move, reason)

@@ -27,9 +27,12 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
   const claim = (bytes: number): void => {
     if (bytes > budgetBytes) {
       const { freeBytes, sstableBytes, memtableBytes } = measure()
-      const keptBytes = memtableBytes + Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
+      const keptBytes = memtableBytes
+        + Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
       if (bytes > freeBytes - keptBytes) {
-        throw new StreamSpaceError(`not enough disk space: ${freeBytes} bytes are free, and ${keptBytes} are kept for flushes and metadata`)
+        throw new StreamSpaceError(
+          `not enough disk space: ${freeBytes} bytes are free, and ${keptBytes} are kept for flushes and metadata`,
+        )
       }
       budgetBytes = Math.min(freeBytes - keptBytes, bytes + MEASURE_EVERY_BYTES)
     }

@@ -62,7 +62,8 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
       return
     }
     try {
-      if (outcome.event.target === "KEYSPACE" && !(await prepareReplicationChange(metadata, clock, outcome.next, startedMs))) {
+      if (outcome.event.target === "KEYSPACE"
+        && !(await prepareReplicationChange(metadata, clock, outcome.next, startedMs))) {
         attempt--
         continue
       }

@@ -1,5 +1,5 @@
-// ALTER KEYSPACE and range movements: a change of replication is refused if it leaves no replica, aborts the movement that it
-// reverses, and waits for any other.
+// ALTER KEYSPACE and range movements: a change of replication is refused if it leaves no replica, aborts the movement
+// that it reverses, and waits for any other.
 import { ConfigurationError } from "../../cql/errors.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
@@ -10,7 +10,10 @@ import { hasFutureReplica } from "../cluster/stranded-data.ts"
 
 /** How long the statement waits for an earlier ALTER KEYSPACE, or for a cleanup. */
 const MOVE_TIMEOUT_MS = 30_000
-/** How long it waits while a node joins, leaves or moves. That may take hours, so the error should come before drivers time out. */
+/**
+ * How long it waits while a node joins, leaves or moves. That may take hours, so the error should come before drivers
+ * time out.
+ */
 const MEMBER_MOVE_TIMEOUT_MS = 8000
 const POLL_MS = 100
 
@@ -26,7 +29,8 @@ export async function prepareReplicationChange(
   if (altered === undefined) return true
   const { move } = snapshot
   const former = snapshot.formerReplications.get(altered.name)
-  const isReversal = move?.step === "copy" && former !== undefined && canonicalJson(former) === canonicalJson(altered.replication)
+  const isReversal = move?.step === "copy" && former !== undefined
+    && canonicalJson(former) === canonicalJson(altered.replication)
   const outdated = isReversal ? metadata.outdatedMember(FEATURE_LEVEL.operations) : null
   if (isReversal && outdated === null) {
     await metadata.propose({ kind: "abortMove", move: move.epoch }).catch((error: unknown) => {
@@ -42,8 +46,11 @@ export async function prepareReplicationChange(
   if (error === null) return true
   const isQueued = [...snapshot.nodes.values()].some(({ lost }) => lost === "remove")
   const endsSoon = move !== null && (move.kind === "replication" || move.step === "clean")
-  if ((move === null && !isQueued) || clock.monotonicMs() >= startedMs + (endsSoon ? MOVE_TIMEOUT_MS : MEMBER_MOVE_TIMEOUT_MS)) {
-    throw outdated === null ? error : new ConfigurationError(outdatedMessage(outdated, "Taking back a replication change in progress"))
+  if ((move === null && !isQueued)
+    || clock.monotonicMs() >= startedMs + (endsSoon ? MOVE_TIMEOUT_MS : MEMBER_MOVE_TIMEOUT_MS)) {
+    throw outdated === null
+      ? error
+      : new ConfigurationError(outdatedMessage(outdated, "Taking back a replication change in progress"))
   }
   await clock.sleep(POLL_MS)
   return false
@@ -51,15 +58,22 @@ export async function prepareReplicationChange(
 
 /** The keyspace with tables whose replication `next` changes. */
 function alteredKeyspace({ schemaDescriptor }: Snapshot, next: SchemaDescriptor): KeyspaceDescriptor | undefined {
-  const before = new Map(schemaDescriptor.keyspaces.filter(({ tables }) => tables.length > 0).map(({ name, replication }) => [name, replication]))
-  return next.keyspaces.find(({ name, replication }) => before.has(name) && JSON.stringify(before.get(name)) !== JSON.stringify(replication))
+  const before = new Map(schemaDescriptor.keyspaces.filter(({ tables }) => tables.length > 0)
+    .map(({ name, replication }) => [name, replication]))
+  return next.keyspaces.find(({ name, replication }) =>
+    before.has(name) && JSON.stringify(before.get(name)) !== JSON.stringify(replication))
 }
 
 /** Null: no movement stands in the way. */
 function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
-  const moving = [...nodes.values()].filter(({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined)
+  const moving = [...nodes.values()]
+    .filter(({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined)
   if (move === null && moving.every(({ lost }) => lost === undefined)) return null
-  const waiting = moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
+  const waiting = moving.length > 0
+    ? moving
+    : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
   const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${listenAddress}:${listenPort}`).join(", ")
-  return new ConfigurationError(`Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`)
+  return new ConfigurationError(
+    `Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`,
+  )
 }

@@ -40,19 +40,25 @@ export function abortMove(parts: MemberParts, name: string | null): Promise<stri
   return abortOfNode(parts, "tokens", name, "No move is in progress")
 }
 
-/** The node stays a member that is given up: it can be replaced, or removed later. `name` null: the removal in progress. */
+/**
+ * The node stays a member that is given up: it can be replaced, or removed later. `name` null: the removal in progress.
+ */
 export async function abortRemoval(parts: MemberParts, name: string | null): Promise<string> {
   const member = name === null ? null : await memberNamed(parts, name)
   const { move } = parts.metadata.current()
   if (member?.lost === "remove" && member.state === "leaving" && move?.kind === "replication") {
-    throw new OperationError(`The removal of ${member.listenAddress} is part of a replication change: abort that first, with abortreplication`)
+    throw new OperationError(
+      `The removal of ${member.listenAddress} is part of a replication change: abort that first, with abortreplication`,
+    )
   }
   const isQueued = member?.lost === "remove" && member.state === "normal"
   if (!isQueued) return abortOfNode(parts, "remove", name, "No removal is in progress")
   await propose(parts, { kind: "giveUp", node: member.node, fate: "replace" })
   // The leader may have begun the removal in the meantime.
   const hasBegun = parts.metadata.current().nodes.get(member.node)?.state !== "normal"
-  return hasBegun ? abortOfNode(parts, "remove", name, "No removal is in progress") : `removal of ${member.listenAddress}`
+  return hasBegun
+    ? abortOfNode(parts, "remove", name, "No removal is in progress")
+    : `removal of ${member.listenAddress}`
 }
 
 /** The keyspace gets its former replication options back. */
@@ -66,7 +72,9 @@ export function abortRebuild({ mover }: MemberParts): string {
   return "rebuild"
 }
 
-async function abortOfNode(parts: MemberParts, kind: Move["kind"], name: string | null, refusal: string): Promise<string> {
+async function abortOfNode(
+  parts: MemberParts, kind: Move["kind"], name: string | null, refusal: string,
+): Promise<string> {
   await parts.metadata.reachedNewest()
   const member = name === null ? null : await memberNamed(parts, name)
   const isMeant = (move: Move): boolean => move.kind === kind && move.node === (member?.node ?? move.node)
@@ -83,7 +91,9 @@ async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refus
     const name = moveName(snapshot, move)
     if (move.isAborted === true) return name
     if (move.step !== "copy") {
-      throw new OperationError(`The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed`)
+      throw new OperationError(
+        `The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed`,
+      )
     }
     const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
     if (outdated !== null && (move.kind === "replication" || move.kind === "remove")) {
@@ -96,10 +106,12 @@ async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refus
 /** False: the move has changed meanwhile. */
 function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const unconfirmed = "This node could not confirm the abort in time; its disk may be full. Repeat the command on another node"
+    const unconfirmed =
+      "This node could not confirm the abort in time; its disk may be full. Repeat the command on another node"
     const timer = clock.after(CONFIRM_TIMEOUT_MS, () => reject(new OperationError(unconfirmed)))
     void metadata.propose(change)
-      .then(() => resolve(true), (error: unknown) => (error instanceof StaleSchemaError ? resolve(false) : reject(error)))
+      .then(() => resolve(true), (error: unknown) =>
+        (error instanceof StaleSchemaError ? resolve(false) : reject(error)))
       .finally(() => clock.cancel(timer))
   })
 }
@@ -108,8 +120,11 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
 async function memberNamed({ metadata }: MemberParts, name: string): Promise<NodeDescriptor> {
   await metadata.reachedNewest()
   const named = [...metadata.current().nodes.values()]
-    .filter(({ hostId, listenAddress, listenPort }) => [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name))
+    .filter(({ hostId, listenAddress, listenPort }) =>
+      [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name))
   const [found, other] = named.length > 1 ? named.filter(({ lost }) => lost === undefined) : named
-  if (found === undefined || other !== undefined) throw new OperationError(`"${name}" is not the address or host id of one node`)
+  if (found === undefined || other !== undefined) {
+    throw new OperationError(`"${name}" is not the address or host id of one node`)
+  }
   return found
 }

@@ -30,7 +30,9 @@ export async function takeAutoSnapshots(storage: StoreOperations, before: Metada
 }
 
 /** Before cleanup after a lowered replication factor. Rejects if the snapshot fails: the rows must stay then. */
-export async function snapshotBeforeCleanup(storage: StoreOperations, schema: Schema, table: TableSchema, name: string): Promise<void> {
+export async function snapshotBeforeCleanup(
+  storage: StoreOperations, schema: Schema, table: TableSchema, name: string,
+): Promise<void> {
   if (table.kind !== "table" || !table.options.allowAutoSnapshot) return
   if (storage.listSnapshots().some((info) => info.name === name && info.table.id === table.id)) return
   await storage.snapshot(name, [snapshotTable(schema, table)], { isFlushed: true })

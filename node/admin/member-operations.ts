@@ -117,11 +117,15 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
     return propose(metadata, { kind: "remove", node: self })
   }
   await begin(parts, "leave", (snapshot, now) => {
-    const others = [...snapshot.nodes.values()].filter(({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0)
-    if (others.length === 0) throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
+    const others = [...snapshot.nodes.values()]
+      .filter(({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0)
+    if (others.length === 0) {
+      throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
+    }
     const stranded = strandedKeyspace(snapshot, self)
     if (stranded !== null) {
-      throw new OperationError(`Decommission would leave keyspace ${stranded} with no replica. Replicate it to another data centre, or drop it, first`)
+      throw new OperationError(`Decommission would leave keyspace ${stranded} with no replica. `
+        + "Replicate it to another data centre, or drop it, first")
     }
     if (!isForced) checkFactors(snapshot, now, others)
     return null
@@ -159,7 +163,9 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
 
 /** The dead node may be the last future replica of a keyspace that ALTER KEYSPACE is moving away from live nodes. */
 function checkNotStranding(snapshot: Snapshot, { node, listenAddress }: NodeDescriptor): void {
-  const stranded = snapshot.move?.kind === "replication" && snapshot.move.step === "copy" ? strandedKeyspace(snapshot, node, true) : null
+  const stranded = snapshot.move?.kind === "replication" && snapshot.move.step === "copy"
+    ? strandedKeyspace(snapshot, node, true)
+    : null
   if (stranded === null) return
   throw new OperationError(`Removing ${listenAddress} would leave keyspace ${stranded} with no replica. `
     + "Replace the node, or abort the replication change first, with abortreplication")
@@ -182,8 +188,10 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
   if (dataCenter !== null && !known.includes(dataCenter)) throw new OperationError(`Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${known.join(",")}`)
   if (keyspace !== null && !schema.keyspaces.has(keyspace)) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
   const untilStable = (goesOn: () => boolean): Promise<void> => waitForMove(parts, {
-    refusal: "The rebuild cannot begin while ownership is moving.", deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
-    // Ownership is final in the clean step. Its end would restart the rebuild, which is accepted only if that step is stuck.
+    refusal: "The rebuild cannot begin while ownership is moving.",
+    deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
+    // Ownership is final in the clean step. Its end would restart the rebuild, which is accepted only if that step is
+    // stuck.
     isOver: ({ move }, isStuck) => !goesOn() || move === null || (move.step === "clean" && isStuck),
   })
   const outcome = await mover.rebuild(keyspace, dataCenter, untilStable).catch((error: unknown) => {
@@ -226,8 +234,11 @@ export async function joinRing(parts: MemberParts): Promise<void> {
 
 /** Resolves when `rangesToKeep` no longer refuses. */
 export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
-  const isOver = (snapshot: Snapshot): boolean => [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
-  return waitForMove(parts, { refusal: CLEANUP_UNSAFE, deadlineMs: parts.clock.monotonicMs() + WAIT_TIMEOUT_MS, isOver })
+  const isOver = (snapshot: Snapshot): boolean =>
+    [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
+  return waitForMove(parts, {
+    refusal: CLEANUP_UNSAFE, deadlineMs: parts.clock.monotonicMs() + WAIT_TIMEOUT_MS, isOver,
+  })
 }
 
 /** Not while old owners take writes, and not before the snapshot that follows a lowered replication factor. */
@@ -271,9 +282,13 @@ async function begin(
     if (own === undefined && kind === "leave") return
     if (own === undefined) throw new OperationError("This node has left the cluster.")
     const lost = [...snapshot.nodes.values()].find((node) => node.lost === "replace")
-    if (lost !== undefined) throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} is yet to be removed or replaced`)
+    if (lost !== undefined) {
+      throw new OperationError(`Ownership cannot change now: ${lost.listenAddress} is yet to be removed or replaced`)
+    }
     try {
-      return await propose(metadata, { kind: "beginMove", move: { kind, node: self, replaced: 0 }, descriptor: prepare(snapshot, own) })
+      return await propose(metadata, {
+        kind: "beginMove", move: { kind, node: self, replaced: 0 }, descriptor: prepare(snapshot, own),
+      })
     } catch (error) {
       // If another move has begun first, this one waits again.
       if (!(error instanceof OperationError) || metadata.current().ringEpoch === snapshot.ringEpoch) throw error

@@ -1,4 +1,5 @@
-// Commands wait for a range movement in progress. They fail with the reason when the movement is stuck, or takes too long.
+// Commands wait for a range movement in progress. They fail with the reason when the movement is stuck, or takes too
+// long.
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Move } from "../../coordinator/cluster/move.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
@@ -9,6 +10,10 @@ import { OperationError } from "./operation-error.ts"
 /** Longer than a restart of a node usually takes. */
 const STUCK_TIMEOUT_MS = 30_000
 const POLL_MS = 100
+const MOVE_NAMES: Readonly<Record<Move["kind"], string>> = {
+  join: "bootstrap", replace: "replacement", leave: "decommission", remove: "removal", tokens: "move",
+  replication: "replication change",
+}
 
 export interface WaitParts {
   readonly metadata: ClusterMetadata
@@ -35,19 +40,24 @@ export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOve
     const nowMs = clock.monotonicMs()
     if (obstacles.length === 0) unstuckMs = nowMs
     const name = snapshot.move === null ? "removenode" : moveName(snapshot, snapshot.move)
-    if (nowMs - unstuckMs >= STUCK_TIMEOUT_MS) throw new OperationError(`${refusal} The ${name} is stuck: ${obstacles.join("; ")}`)
-    if (nowMs >= deadlineMs) throw new OperationError(`${refusal} The ${name} is still in progress: try again when it has ended`)
+    if (nowMs - unstuckMs >= STUCK_TIMEOUT_MS) {
+      throw new OperationError(`${refusal} The ${name} is stuck: ${obstacles.join("; ")}`)
+    }
+    if (nowMs >= deadlineMs) {
+      throw new OperationError(`${refusal} The ${name} is still in progress: try again when it has ended`)
+    }
   }
 }
 
 /** Lines for the operator: the node's address, and why its part of the movement fails. */
 export function failuresOf({ metadata, mover }: Pick<WaitParts, "metadata" | "mover">): string[] {
   const snapshot = metadata.current()
-  return [...mover.failures].filter(([node]) => !isLost(snapshot, node)).map(([node, reason]) => `${snapshot.nodes.get(node)?.listenAddress}: ${reason}`)
+  return [...mover.failures].filter(([node]) => !isLost(snapshot, node))
+    .map(([node, reason]) => `${snapshot.nodes.get(node)?.listenAddress}: ${reason}`)
 }
 
 export function moveName({ nodes }: Snapshot, { kind, node }: Move): string {
-  const name = { join: "bootstrap", replace: "replacement", leave: "decommission", remove: "removal", tokens: "move", replication: "replication change" }[kind]
+  const name = MOVE_NAMES[kind]
   const address = nodes.get(node)?.listenAddress
   return address === undefined ? name : `${name} of ${address}`
 }
@@ -56,7 +66,8 @@ export function moveName({ nodes }: Snapshot, { kind, node }: Move): string {
 function downNodes({ metadata, isAlive }: WaitParts): string[] {
   const snapshot = metadata.current()
   const { move } = snapshot
-  const isAwaited = (node: number): boolean => !isLost(snapshot, node) && !(move?.step === "clean" && move.done.includes(node))
+  const isAwaited = (node: number): boolean =>
+    !isLost(snapshot, node) && !(move?.step === "clean" && move.done.includes(node))
   return [...snapshot.nodes.values()]
     .filter(({ node, tokens }) => (tokens.length > 0 || node === move?.node) && isAwaited(node) && !isAlive(node))
     .map(({ listenAddress }) => listenAddress)

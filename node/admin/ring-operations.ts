@@ -43,8 +43,10 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
     return {}
   },
   abortmovement: async ({ members }) => ({ aborted: await abortMovement(members) }),
-  abortbootstrap: async ({ members }, parameters) => ({ aborted: await abortBootstrap(members, nodeNamed(parameters)) }),
-  abortdecommission: async ({ members }, parameters) => ({ aborted: await abortDecommission(members, nodeNamed(parameters)) }),
+  abortbootstrap: async ({ members }, parameters) =>
+    ({ aborted: await abortBootstrap(members, nodeNamed(parameters)) }),
+  abortdecommission: async ({ members }, parameters) =>
+    ({ aborted: await abortDecommission(members, nodeNamed(parameters)) }),
   abortmove: async ({ members }, parameters) => ({ aborted: await abortMove(members, nodeNamed(parameters)) }),
   abortremovenode: async ({ members }, parameters) => ({ aborted: await abortRemoval(members, nodeNamed(parameters)) }),
   abortreplication: async ({ members }) => ({ aborted: await abortReplication(members) }),
@@ -52,10 +54,12 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
   moveprogress: ({ members }) => ({
     members: membersOf(members, null), self: members.hostId, tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
     blockers: blockersOf(members), failures: failuresOf(members),
-    removing: [...members.metadata.current().nodes.values()].filter(({ lost }) => lost === "remove").map(({ hostId }) => hostId),
+    removing: [...members.metadata.current().nodes.values()].filter(({ lost }) => lost === "remove")
+      .map(({ hostId }) => hostId),
   }),
   drain: async ({ members }) => ({ isNew: await members.drain() }),
-  netstats: ({ members }) => Promise.resolve({ mode: members.mode(), copies: members.mover.copies, failures: failuresOf(members) }),
+  netstats: ({ members }) =>
+    Promise.resolve({ mode: members.mode(), copies: members.mover.copies, failures: failuresOf(members) }),
 }
 
 function nodeNamed(parameters: URLSearchParams): string | null {

@@ -205,16 +205,23 @@ function isAltering({ move }: MetadataState): boolean {
 function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): string | null {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
   if (outdated !== null) return outdatedMessage(outdated, "Replacing a node during ALTER KEYSPACE")
-  const heir = metadata.state().nodes.find(({ state, tokens }) => state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
+  const heir = metadata.state().nodes.find(({ state, tokens }) =>
+    state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
   return heir !== undefined && heartbeats.isAlive(heir.node) ? `${heir.listenAddress} is replacing that node` : null
 }
 
-/** The move that stands in the way may be waiting for this very node, or be its removal: the replacement takes precedence. */
+/**
+ * The move that stands in the way may be waiting for this very node, or be its removal: the replacement takes
+ * precedence.
+ */
 async function giveUp({ metadata }: Host, { node, state, lost }: NodeDescriptor): Promise<ControlMessage> {
   const { move } = metadata.state()
   const isBeingRemoved = move?.kind === "remove" && move.node === node && move.step === "copy"
-  if (isBeingRemoved && metadata.outdatedMember(FEATURE_LEVEL.operations) === null) await metadata.propose({ kind: "abortMove", move: move.epoch })
-  else if (lost === undefined || (lost === "remove" && state === "normal")) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+  if (isBeingRemoved && metadata.outdatedMember(FEATURE_LEVEL.operations) === null) {
+    await metadata.propose({ kind: "abortMove", move: move.epoch })
+  } else if (lost === undefined || (lost === "remove" && state === "normal")) {
+    await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+  }
   return MOVING
 }
 

@@ -7,7 +7,8 @@ type Options = Readonly<Partial<Record<"node" | "ip", string>>>
 
 const OF_NODE: Pick<ReportCommand<Options>, "options" | "parameters"> = {
   options: [["--node <id>", "the node's host id"], ["--ip <address>", "the node's address"]],
-  parameters: (_words, options) => (["node", "ip"] as const).flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]] as const])),
+  parameters: (_words, options) =>
+    (["node", "ip"] as const).flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]] as const])),
 }
 
 const VERBS: readonly ReportCommand<Options, unknown>[] = [
@@ -15,7 +16,7 @@ const VERBS: readonly ReportCommand<Options, unknown>[] = [
   { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...OF_NODE },
   { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...OF_NODE },
   { name: "abortmove", description: "abort a move: the node keeps its token", ...OF_NODE },
-  { name: "abortreplication", description: "abort an ALTER KEYSPACE that is streaming: the former replication applies again" },
+  { name: "abortreplication", description: "abort an ALTER KEYSPACE: the former replication applies again" },
   { name: "abortrebuild", description: "stop this node's rebuild" },
 ]
 

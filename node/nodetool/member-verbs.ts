@@ -53,12 +53,16 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
     )
   tool
     .command("removenode <host> [aborted]")
-    .description("remove a dead node by its host id; others copy what it had. `removenode status` prints whose removal goes on, "
-      + "`removenode abort [host]` aborts it")
+    .description("remove a dead node by its host id; others copy what it had. "
+      + "`removenode status` prints whose removal goes on, `removenode abort [host]` aborts it")
     .action((host: string, aborted: string | undefined) =>
       run(async () => {
-        if (host === "abort") return ask.print(abortedText(await ask("abortremovenode", aborted === undefined ? [] : [["node", aborted]])))
-        if (aborted !== undefined) throw new UsageError("too many arguments for 'removenode'. Expected 1 argument but got 2.")
+        if (host === "abort") {
+          return ask.print(abortedText(await ask("abortremovenode", aborted === undefined ? [] : [["node", aborted]])))
+        }
+        if (aborted !== undefined) {
+          throw new UsageError("too many arguments for 'removenode'. Expected 1 argument but got 2.")
+        }
         if (host === "force") throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
         if (host === "status") {
           const removed = (await membersOf([])).find(({ state, isUp }) => state === "leaving" && !isUp)
@@ -91,7 +95,9 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
 
 function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
   const member = members.find(({ hostId, address, port }) => [hostId, address, `${address}:${port}`].includes(host))
-  if (member !== undefined && removing?.includes(member.hostId) === false) throw new Error("The removal was aborted, or the node is being replaced")
+  if (member !== undefined && removing?.includes(member.hostId) === false) {
+    throw new Error("The removal was aborted, or the node is being replaced")
+  }
   return member === undefined
 }
 
@@ -101,8 +107,10 @@ async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => bool
     const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
     if (isDone(progress)) return
     const blockers = progress.blockers.join(", ")
-    const text = (blockers === "" ? "" : `Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`)
-      + (progress.failures ?? []).map((failure) => `${failure}. It is retried; nodetool abortmovement aborts the movement.\n`).join("")
+    const text = [
+      ...(blockers === "" ? [] : [`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`]),
+      ...(progress.failures ?? []).map((line) => `${line}. It is retried; nodetool abortmovement aborts it.\n`),
+    ].join("")
     if (text !== told) ask.print(text)
     told = text
   }

@@ -42,5 +42,6 @@ interface ListedStreams {
 function streamsText({ mode, copies, failures = [] }: ListedStreams, isForPeople: boolean): string {
   const lines = copies.filter(({ ranges, rangesDone }) => rangesDone < ranges).map(({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
     `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`)
-  return `Mode: ${mode}\n${lines.length === 0 ? "Not sending any streams.\n" : lines.join("")}${failures.map((line) => `${line}\n`).join("")}`
+  const streams = lines.length === 0 ? "Not sending any streams.\n" : lines.join("")
+  return `Mode: ${mode}\n${streams}${failures.map((line) => `${line}\n`).join("")}`
 }
