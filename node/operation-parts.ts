@@ -14,7 +14,7 @@ export function operationParts(parts: NodeParts): OperationParts {
     members: {
       self, hostId, metadata, clock, isAlive: (node) => heartbeats.isAlive(node), loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
       newTokens: () => allocateTokens(metadata.current().nodes.values(), parts.config.tokensPerNode, parts.ports.random),
-      voters: () => metadata.voters, mover: parts.mover, drain: () => drainNode(parts), mode: () => modeOf(parts),
+      voters: () => metadata.voters, mover: parts.mover, clockSkew: parts.clockSkew, drain: () => drainNode(parts), mode: () => modeOf(parts),
     },
     schema: () => metadata.current().schema, storage: store.operations as StoreOperations, nowMicros: () => clock.nowMicros(),
     beginImport: () => coordinator.beginImport(), repairs: parts.repairCommands, viewJobs: parts.viewJobs,
