@@ -10,7 +10,7 @@ import { SupersededError, supersede } from "./members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
 
 const TICK_MS = 1000
-/** Between two questions to peers that this node has no checked link with. */
+/** Between two questions to peers that are down. They may have dropped their links to this node on purpose. */
 const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
 const OTHERS_WAIT_MS = 30_000
@@ -52,7 +52,7 @@ export class StaleDataWatch {
   start(): void {
     this.#timer = this.#parts.ports.clock.every(TICK_MS, () => {
       this.#parts.peerChecks.tick()
-      void this.#askUnchecked()
+      void this.#askMissing()
       if (this.#parts.router.isFenced) this.#changed()
     })
   }
@@ -124,18 +124,18 @@ export class StaleDataWatch {
     parts.isReady = true
   }
 
-  #supersede({ reason, replace }: Refusal): Promise<never> {
+  #supersede({ reason }: Refusal): Promise<never> {
     const { ports: { disk }, config, identity: { hostId } } = this.#parts
-    return supersede(disk, config.dataDirectory, { hostId, replace, seeds: [...othersOf(this.#parts)] }, reason)
+    return supersede(disk, config.dataDirectory, { hostId, seeds: [...othersOf(this.#parts)] }, reason)
   }
 
-  async #askUnchecked(): Promise<void> {
+  async #askMissing(): Promise<void> {
     const parts = this.#parts
-    const { metadata, network, peerChecks, self, ports: { clock } } = parts
+    const { metadata, network, heartbeats, self, ports: { clock } } = parts
     if (this.#isAsking || clock.monotonicMs() - this.#askedMs < ASK_EVERY_MS) return
     const snapshot = metadata.current()
     if (!this.#wasLost && isLost(snapshot, self)) return
-    const peers = [...snapshot.nodes.keys()].filter((node) => node !== self && peerChecks.isUnchecked(node))
+    const peers = [...snapshot.nodes.keys()].filter((node) => !heartbeats.isAlive(node))
       .flatMap((node) => network.peerAddress(node) ?? [])
     if (peers.length === 0) return
     this.#askedMs = clock.monotonicMs()

@@ -26,6 +26,8 @@ import { stateFile } from "./state-file.ts"
 
 /** A node that has not compared its clock with any peer's purges nothing for so long after its start. */
 const UNCHECKED_CLOCK_MS = 3_600_000
+/** --on-stale-data is about the disk as it was at the start, and lapses after this time. */
+const CHOICE_MS = 600_000
 
 export interface MemberDeps {
   readonly self: number
@@ -78,13 +80,15 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     clock, absences, snapshot, isPresent, isRepairedSince: deps.isRepairedSince,
     isInService: () => metadata.leader !== 0 && !router.isFenced && storeHealth.canStore,
   })
+  const startedMs = clock.monotonicMs()
+  const onStaleData = (): NodeConfig["onStaleData"] => (clock.monotonicMs() - startedMs < CHOICE_MS ? config.onStaleData : undefined)
   const ownHello = (): Hello => ({
     hostId: deps.identity.hostId, endpoint: `${config.broadcastAddress}:${config.listenPort}`, runs: diskAge.runs,
     history: metadata.history(), hasLeader: metadata.leader !== 0, servedSeconds: attendance.servedSeconds,
-    isKept: config.onStaleData === "keep",
+    isKept: onStaleData() === "keep",
   })
   const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isAlive })
-  const admission = new Admission({ self, run: diskAge.run.id, metadata, onStaleData: config.onStaleData, isAlive })
+  const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, onStaleData, isAlive })
   // Before the heartbeats, so that the hello is the first message on a new link.
   const peerChecks = new PeerChecks({
     router, metadata, judge: peerJudge, ages: peerAges, absences, ownHello,
@@ -113,7 +117,6 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   // A peer that is down has shown its level before this node's start, if it sent the id of a run.
   const featureLevelOf = (node: number): number | null =>
     heartbeats.featureLevelOf(node) ?? ((peerAges.savedOf(node)?.run ?? 0) === 0 ? null : FEATURE_LEVEL.operations)
-  const startedMs = clock.monotonicMs()
   const purgeLagSeconds = (): number => {
     const checkable = peers().filter((node) => featureLevelOf(node) !== FEATURE_LEVEL.none)
     const skews = checkable.flatMap((node) => clockSkew.skewMs(node) ?? [])

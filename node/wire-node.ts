@@ -243,7 +243,9 @@ async function wireStorage(base: Base, cluster: ClusterParts, failures: FailureP
     ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
   })
   const repairRecords = new RepairRecords({ self, router, metadata, clock, ...repairsFile(disk, config.dataDirectory, log) })
-  const purgeGuard = config.autoRepair === false ? null : new PurgeGuard({ metadata, liveness: { isAlive: cluster.isPresent }, clock, records: repairRecords })
+  const purgeGuard = config.autoRepair === false ? null : new PurgeGuard({
+    metadata, liveness: { isAlive: cluster.isPresent }, clock, records: repairRecords, isAway: (node) => cluster.peerJudge.isAway(node),
+  })
   const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)
   let isOpen = false
   const store: NodeStore = await ports.openStore({

@@ -82,6 +82,9 @@ describe("a forced recovery", () => {
     await operate(cluster, 3, "removenode", { host: "10.0.0.2" })
     await untilMembers(cluster, 2)
     expect(await rowsOf(cluster, 1, "t")).toEqual(["1 1"])
+    cluster.kill(1)
+    await cluster.sleep(5000)
+    await expect(recover(cluster, 3, [1])).rejects.toThrow("A majority of the voters is up")
   })
 
   test("wins over the old majority, which was only cut off and has changed the schema", async () => {

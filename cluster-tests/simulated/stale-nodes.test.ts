@@ -133,6 +133,63 @@ test("a node that only one peer could not reach is not absent", async () => {
   expect([cluster.isWhole, cluster.running.map(({ parts }) => parts.admission.refusal)]).toEqual([true, [null, null, null]])
 })
 
+test("two nodes that count each other as absent do not refuse each other for ever", async () => {
+  const { cluster, start, restarts } = await startOperated()
+  const [one, other] = [1, 2, 3].filter((node) => node !== cluster.node(1).metadata.leader) as [number, number]
+  cluster.simulation.hub.cut(one, other)
+  await cluster.sleep(10_000)
+  for (const { parts } of cluster.running) parts.attendance.tick(10 * 86_400)
+  cluster.heal()
+  await cluster.sleep(10_000)
+  expect(restarts).toHaveLength(1)
+  await cluster.wait(start(restarts[0]!))
+  await untilMembers(cluster, 3)
+  expect(await rowsOf(cluster, one, "t", CONSISTENCY.all)).toEqual([])
+})
+
+test("deletions are kept for an absent replica through time that is not counted, as when the whole cluster is off", async () => {
+  const { cluster, start, passDays } = await startOperated()
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+  cluster.kill(3)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
+  await passDays(5)
+  for (const node of [1, 2]) cluster.kill(node)
+  await passDays(6)
+  await cluster.wait(Promise.all([start(1), start(2)]))
+  await cluster.sleep(2000)
+  await purge(cluster, 1, 2)
+  await cluster.wait(start(3))
+  await purge(cluster, 1, 2)
+  expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
+})
+
+test("--on-stale-data keep does not forgive a later absence", async () => {
+  const { cluster, start, restarts, passDays } = await startOperated()
+  await cluster.wait(start(3, { onStaleData: "keep" }))
+  cluster.partition([1, 2], [3])
+  await cluster.sleep(10_000)
+  await passDays(11)
+  for (const node of [1, 2]) await cluster.wait(start(node))
+  cluster.heal()
+  await cluster.sleep(10_000)
+  expect(restarts).toEqual([3])
+})
+
+test("a node replaces itself on request even if its former host id is a member no more", async () => {
+  const { cluster, start } = await startOperated({ nodes: 4 })
+  const copy = copyDisk(cluster, 4)
+  await cluster.wait(start(4))
+  await cluster.sleep(2000)
+  // First as an old copy, then as a copy from before that replacement.
+  for (const config of [{}, { onStaleData: "replace" }] as const) {
+    restoreDisk(cluster, 4, copy)
+    await cluster.sleep(3000)
+    await cluster.wait(start(4, config))
+    await untilMembers(cluster, 4)
+  }
+  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 6])
+})
+
 test("deletions are kept for a replica whose disk is full for longer than gc_grace_seconds", async () => {
   const { cluster, restarts, passDays } = await startOperated()
   await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 3600")

@@ -1,8 +1,9 @@
 // Keeps deletions that a replica may have missed, beyond gc_grace_seconds: from when it goes down until the table has been repaired
 // after its return. Otherwise that repair, or any read, would bring the deleted rows back.
 //
-// They are kept for LONGEST_HOLD_SECONDS at most, so that a node that never returns costs a bounded amount of disk. One that was away
-// for about as long does not come back with its data (`longestAbsenceSeconds`).
+// The hold has no bound in time by itself, since absence is not counted while the cluster is off or has no majority.
+// The bound comes from the replica: once it has been absent for `longestAbsenceSeconds`, it is refused if it returns. No
+// repair can be complete while it is a member, so deletions are then kept for LONGEST_HOLD_SECONDS.
 //
 // Nothing is saved. To a node that starts all others come up, so that it keeps deletions until the next repair.
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
@@ -14,7 +15,7 @@ import { CLOCK_ERROR_SECONDS } from "./digest-exchange.ts"
 import type { RepairRecords } from "./repair-records.ts"
 import { isScheduled, scheduledTables } from "./repair-schedule.ts"
 
-/** The default of gc_grace_seconds: tables that have it are not affected. */
+/** The default of gc_grace_seconds. */
 const LONGEST_HOLD_SECONDS = 864_000
 /** The rest is for the repair after the return. */
 const SHARE_FOR_ABSENCE = 0.9
@@ -24,11 +25,20 @@ export interface PurgeGuardOptions {
   readonly liveness: Liveness
   readonly clock: Clock
   readonly records: Pick<RepairRecords, "knownBefore">
+  /** The node has been absent for longer than `longestAbsenceSeconds`. */
+  isAway(node: NodeId): boolean
+}
+
+/** By both clocks, since the wall clock may have been behind then, or be behind now. */
+interface Return {
+  readonly atSeconds: number
+  readonly atMs: number
+  readonly epoch: Epoch
 }
 
 export class PurgeGuard {
   readonly #options: PurgeGuardOptions
-  readonly #returns = new Map<NodeId, { readonly atSeconds: number; readonly epoch: Epoch }>()
+  readonly #returns = new Map<NodeId, Return>()
 
   constructor(options: PurgeGuardOptions) {
     this.#options = options
@@ -37,24 +47,28 @@ export class PurgeGuard {
   nodeUp(node: NodeId): void {
     const { clock, metadata } = this.#options
     // This node may be the one that was away, and not know of the newest tables yet.
-    this.#returns.set(node, { atSeconds: clock.nowMicros() / 1e6, epoch: Math.max(metadata.current().epoch, metadata.appliedEpoch(node)) })
+    const epoch = Math.max(metadata.current().epoch, metadata.appliedEpoch(node))
+    this.#returns.set(node, { atSeconds: clock.nowMicros() / 1e6, atMs: clock.monotonicMs(), epoch })
   }
 
   /** StoreEvents.purgeableBefore. */
   purgeableBefore(id: TableId): number {
-    const { metadata, liveness, clock, records } = this.#options
+    const { metadata, liveness, clock, records, isAway } = this.#options
     const snapshot = metadata.current()
     const table = snapshot.schema.tableById(id)
-    if (table === null || table.options.gcGraceSeconds >= LONGEST_HOLD_SECONDS) return Infinity
-    if (!isScheduled(table) || !hasCopies(snapshot, table)) return Infinity
+    if (table === null || !isScheduled(table) || !hasCopies(snapshot, table)) return Infinity
     const knownBefore = records.knownBefore(id)
     const mayLack = (node: NodeId): boolean => {
       if (!liveness.isAlive(node)) return true
       const back = this.#returns.get(node)
       // A table that was made or truncated since has nothing of before.
-      return back !== undefined && snapshot.truncationEpoch(id) <= back.epoch && knownBefore + CLOCK_ERROR_SECONDS < back.atSeconds
+      if (back === undefined || snapshot.truncationEpoch(id) > back.epoch) return false
+      const atSeconds = Math.max(back.atSeconds, clock.nowMicros() / 1e6 - (clock.monotonicMs() - back.atMs) / 1000)
+      return knownBefore + CLOCK_ERROR_SECONDS < atSeconds
     }
-    if (!ownersOf(snapshot, table.keyspace).some(mayLack)) return Infinity
+    const owners = ownersOf(snapshot, table.keyspace)
+    if (!owners.some(mayLack)) return Infinity
+    if (!owners.some(isAway)) return knownBefore
     return Math.max(knownBefore, Math.floor(clock.nowMicros() / 1e6) - LONGEST_HOLD_SECONDS)
   }
 }

@@ -25,16 +25,16 @@ export interface Refusal {
   readonly reason: string
   /** replace: the node replaces itself. wait: it can when other nodes are up. operator: an operator must decide. */
   readonly remedy: "replace" | "wait" | "operator"
-  /** See Verdict. */
-  readonly replace: string | null
 }
 
 export interface AdmissionOptions {
   readonly self: number
+  readonly hostId: string
   /** The id of this process's run. */
   readonly run: number
   readonly metadata: MetadataService
-  readonly onStaleData: NodeConfig["onStaleData"]
+  /** The operator's choice, while it applies. */
+  onStaleData(): NodeConfig["onStaleData"]
   isAlive(node: number): boolean
 }
 
@@ -58,15 +58,22 @@ export class Admission {
   /** `own`: this node's verdict on the sender. */
   heard(hello: Hello, own: Verdict | null): void {
     const { verdict, endpoint: by } = hello
-    if (verdict === undefined) return this.#withdraw(by)
-    // A stale disk has a stale memory of its peers, too.
-    const isCredible = verdict.why === "diverged" ? this.#yieldsTo(hello) : own === null || verdict.why === "left"
-    if (isCredible && verdict.run === this.#options.run) this.accuse({ ...verdict, by })
+    const { run } = this.#options
+    if (hello.admittedRun === run) this.#withdraw(by)
+    else if (verdict?.run === run && this.#isCredible(hello, verdict, own)) this.accuse({ ...verdict, by })
   }
 
   accuse(accusation: Accusation): void {
     this.#accusations.set(accusation.by, accusation)
     this.onChange()
+  }
+
+  #isCredible(hello: Hello, { why }: Verdict, own: Verdict | null): boolean {
+    if (why === "diverged") return this.#yieldsTo(hello)
+    // Only the link between the two was down. One of them gives way, or they would refuse each other for ever.
+    if (why === "away" && own?.why === "away") return this.#options.hostId > hello.hostId
+    // A stale disk has a stale memory of its peers, too.
+    return why === "left" || own === null
   }
 
   /** Only an old copy can be forgiven, when the peer concludes that the whole cluster was restored. */
@@ -85,16 +92,16 @@ export class Admission {
     return hasLeader && metadata.voters.filter(isAlive).length * 2 <= metadata.voters.length
   }
 
-  #refusalFor({ why, by, areOthersUp, replace }: Accusation): Refusal {
+  #refusalFor({ why, by, areOthersUp }: Accusation): Refusal {
     const { self, metadata, onStaleData } = this.#options
     const cause = causeOf(why, by)
-    if (onStaleData === "replace") return { why, replace, remedy: "replace", reason: cause }
-    if (why === "left") return { why, replace, remedy: "operator", reason: LEFT }
-    if (why === "diverged") return { why, replace, remedy: "operator", reason: `${cause}. ${REPLACE}` }
+    if (onStaleData() === "replace") return { why, remedy: "replace", reason: cause }
+    if (why === "left") return { why, remedy: "operator", reason: LEFT }
+    if (why === "diverged") return { why, remedy: "operator", reason: `${cause}. ${REPLACE}` }
     const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self)
-    if (obstacle === null && areOthersUp) return { why, replace, remedy: "replace", reason: cause }
+    if (obstacle === null && areOthersUp) return { why, remedy: "replace", reason: cause }
     const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down"}. ${REPLACE}, ${KEEP}`
-    return { why, replace, remedy: obstacle === null ? "wait" : "operator", reason }
+    return { why, remedy: obstacle === null ? "wait" : "operator", reason }
   }
 }
 

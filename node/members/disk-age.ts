@@ -84,7 +84,7 @@ export class DiskAge {
 
 /** Whether a disk with these runs has lived through the moment. */
 export function hasSeen(runs: readonly DiskRun[], { run, age }: DiskMoment): boolean {
-  // A run that is not listed either precedes the list or was forgotten by a copy.
-  const next = runs[runs.findIndex(({ id }) => id === run) + 1]
+  // A run that is not listed either precedes the list or was forgotten by a copy. Older releases list none of theirs.
+  const next = run === 0 ? runs.at(-1) : runs[runs.findIndex(({ id }) => id === run) + 1]
   return next === undefined || next.startAge >= age
 }

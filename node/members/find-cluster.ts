@@ -34,10 +34,28 @@ export async function findMembership(config: NodeConfig, { hostId }: Identity, n
   if (config.joinRing === false && (config.begin === true || config.seeds.every((seed) => isOwnAddress(config, seed)))) {
     throw new JoinRefusedError("A node that does not join the ring cannot begin a cluster: name other nodes in --seeds")
   }
-  const membership = config.begin === true ? beginCluster(config, hostId, ports.random) : await new ClusterSearch(config, hostId, network, ports, log).run()
+  const membership = config.begin === true ? beginCluster(config, hostId, ports.random) : await search(config, (each) => new ClusterSearch(each, hostId, network, ports, log).run())
   await writeMembership(ports.disk, config.dataDirectory, membership)
   network.joined({ self: membership.self, clusterId: membership.state.clusterId })
   return membership
+}
+
+/**
+ * The former host id of a node that replaces itself may be gone: removed, replaced before, or unknown to a diverged log.
+ * The node then takes the place of the dead member at its own address, or joins as a new node.
+ */
+async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<Membership>): Promise<Membership> {
+  const fallbacks = config.isSuperseded === true ? [`${config.broadcastAddress}:${config.listenPort}`, ""] : []
+  let refusal: JoinRefusedError | undefined
+  for (const replace of [config.replace ?? "", ...fallbacks]) {
+    try {
+      return await run({ ...config, replace })
+    } catch (error) {
+      if (!(error instanceof JoinRefusedError)) throw error
+      refusal ??= error
+    }
+  }
+  throw refusal
 }
 
 /** What somebody said last, and when it was asked for that. */

@@ -17,8 +17,9 @@ export interface Hello {
   readonly servedSeconds: number
   /** The operator chose to serve from this disk even if it is stale. */
   readonly isKept: boolean
-  /** Absent: the sender has nothing against the receiver, or has not judged it yet. */
+  /** Once the sender has judged the receiver: its refusal, or the id of the run that it admits. */
   readonly verdict?: Verdict
+  readonly admittedRun?: number
 }
 
 /**
@@ -33,8 +34,6 @@ export interface Verdict {
   readonly run: number
   /** All other owners are up, so that a replacement can copy every range. */
   readonly areOthersUp: boolean
-  /** The host id of the member whose place the receiver would take. Null: it would join as a new node. */
-  readonly replace: string | null
 }
 
 /** Null: the text is not a hello. */
@@ -52,4 +51,9 @@ export function parseHello(text: unknown): Hello | null {
 
 export function runOf({ runs }: Hello): DiskRun {
   return runs.at(-1) as DiskRun
+}
+
+/** This node's hello to a peer that it has judged. */
+export function answerTo(peer: Hello, own: Hello, verdict: Verdict | null): Hello {
+  return verdict === null ? { ...own, admittedRun: runOf(peer).id } : { ...own, verdict }
 }

@@ -13,7 +13,7 @@ import type { Admission } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
 import type { DiskAge } from "./disk-age.ts"
 import type { Heartbeats } from "./heartbeats.ts"
-import { type Hello, type Staleness, parseHello } from "./hello.ts"
+import { type Hello, type Staleness, answerTo, parseHello } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import type { PeerJudge } from "./peer-judge.ts"
 
@@ -45,7 +45,7 @@ export async function askWhetherMember(asker: MemberAsker, target: string): Prom
   if (hello !== null) return admission.heard(hello, hello.verdict === undefined ? null : peerJudge.judge(hello))
   const why = olderVerdict(answer, own, diskAge)
   if (why === null) return
-  admission.accuse({ why, by: target, run: diskAge.run.id, areOthersUp: answer[5] === true, replace: why === "left" ? null : own.hostId })
+  admission.accuse({ why, by: target, run: diskAge.run.id, areOthersUp: answer[5] === true })
 }
 
 /** By the answer of an older release. */
@@ -60,11 +60,10 @@ function olderVerdict([, epoch, isMember, age = 0, isLate]: ControlMessage, own:
 export function memberAnswer(witness: Witness, hostId: unknown, helloText?: unknown): ControlMessage {
   const { metadata, heartbeats, peerAges, peerJudge } = witness
   const asked = parseHello(helloText)
-  const verdict = asked === null ? null : peerJudge.judge(asked)
-  const hello = JSON.stringify(verdict === null ? witness.ownHello() : { ...witness.ownHello(), verdict })
+  const hello = asked === null ? null : JSON.stringify(answerTo(asked, witness.ownHello(), peerJudge.judge(asked)))
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
   if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]
   const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node))
-  return ["member", epoch, true, peerAges.heardOf(member.node)?.age ?? 0, peerJudge.isAway(member), areOthersUp, hello]
+  return ["member", epoch, true, peerAges.heardOf(member.node)?.age ?? 0, peerJudge.isAway(member.node), areOthersUp, hello]
 }

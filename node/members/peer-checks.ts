@@ -13,7 +13,7 @@ import { contradicts } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Absences } from "./absences.ts"
 import type { PeerStamp } from "./heartbeats.ts"
-import { type Hello, type Verdict, parseHello, runOf } from "./hello.ts"
+import { type Hello, type Verdict, answerTo, parseHello, runOf } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import type { PeerJudge } from "./peer-judge.ts"
 
@@ -66,10 +66,6 @@ export class PeerChecks {
   isAdmitted(node: number): boolean {
     return this.#admitted.has(node)
   }
-  /** Neither admitted nor refused. */
-  isUnchecked(node: number): boolean {
-    return !this.#admitted.has(node) && !this.#checked.has(node)
-  }
 
   /** Whether the heartbeat counts. Each one confirms that the peer is still the process and the history that passed. */
   admitsHeartbeat({ from, bytes, epoch }: Message, { level, run, age, term, timeline }: PeerStamp): boolean {
@@ -91,7 +87,7 @@ export class PeerChecks {
         return true
       }
     }
-    if (!this.isUnchecked(from)) this.#reset(from)
+    if (checked !== undefined || this.#admitted.has(from)) this.#reset(from)
     this.#heldOf(from).heartbeat = Buffer.from(bytes)
     this.#sendHello(from)
     return false
@@ -99,11 +95,10 @@ export class PeerChecks {
 
   /** About once a second. */
   tick(): void {
-    const { metadata, judge } = this.#options
+    const { judge } = this.#options
     for (const [node, held] of this.#held) if (++held.ticks > MAX_HELD_TICKS) this.#held.delete(node)
     for (const [node, checked] of this.#checked) {
-      const member = metadata.current().nodes.get(node)
-      if (checked.verdict === null && (member === undefined || !judge.isAway(member))) continue
+      if (checked.verdict === null && !judge.isAway(node)) continue
       if (checked.verdict?.why !== "diverged") this.#judge(node, checked.hello)
       this.#sendHello(node, 0)
     }
@@ -170,8 +165,8 @@ export class PeerChecks {
 
   #sendHello(node: number, flags = WANTS_REPLY): void {
     const { router, ownHello } = this.#options
-    const verdict = this.#checked.get(node)?.verdict ?? null
-    const hello: Hello = verdict === null ? ownHello() : { ...ownHello(), verdict }
+    const checked = this.#checked.get(node)
+    const hello = checked === undefined ? ownHello() : answerTo(checked.hello, ownHello(), checked.verdict)
     router.begin(VERB.hello, flags, 0).bytes(Buffer.from(JSON.stringify(hello)))
     router.send(node, LANE.control)
   }

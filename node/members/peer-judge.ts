@@ -52,16 +52,15 @@ export class PeerJudge {
       // A decommissioned node that still runs is no cause for alarm.
       log[why === "left" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
     }
-    // In a diverged log the peer's address may belong to an earlier host id of it.
-    const place = member ?? (why === "diverged" ? nodes.find((node) => endpointOf(node) === hello.endpoint) : undefined)
-    const areOthersUp = nodes.every((node) => node === place || node.tokens.length === 0 || isAlive(node.node))
-    return { why, run, areOthersUp, replace: place === undefined || place.lost === "remove" ? null : place.hostId }
+    const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || isAlive(node.node))
+    return { why, run, areOthersUp }
   }
 
-  isAway({ node, tokens }: NodeDescriptor): boolean {
-    const { metadata, absences } = this.#options
-    const seconds = absences.secondsOf(node)
-    return seconds > 0 && tokens.length > 0 && seconds > longestAbsenceSeconds(metadata.current())
+  isAway(node: number): boolean {
+    const snapshot = this.#options.metadata.current()
+    const seconds = this.#options.absences.secondsOf(node)
+    const isOwner = (snapshot.nodes.get(node)?.tokens.length ?? 0) > 0
+    return seconds > 0 && isOwner && seconds > longestAbsenceSeconds(snapshot)
   }
 
   #staleness(hello: Hello, member: NodeDescriptor | undefined): Staleness | null {
@@ -72,7 +71,7 @@ export class PeerJudge {
     if (member.lost !== undefined) return "left"
     if (hello.isKept) return null
     if (this.#isOld(hello, member)) return "old"
-    return this.isAway(member) ? "away" : null
+    return this.isAway(member.node) ? "away" : null
   }
 
   #isOld({ runs }: Hello, member: NodeDescriptor): boolean {

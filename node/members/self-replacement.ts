@@ -17,8 +17,6 @@ const OWN_FILES = ["metadata", "metadata.log", "data", "hints"]
 
 interface Note {
   readonly hostId: string
-  /** The member whose place the node takes. Absent: its own. Null: it joins as a new node. */
-  readonly replace?: string | null
   /** Where the other members were. */
   readonly seeds: readonly string[]
 }
@@ -60,9 +58,7 @@ export async function putSupersededAside(disk: Disk, config: NodeConfig): Promis
     }
   }
   if (disk.exists(`${directory}/metadata`)) return config
-  const { replace: _, ...rest } = config
-  const { replace = note.hostId, seeds } = note
-  return { ...rest, begin: false, seeds, ...(replace === null ? {} : { replace }) }
+  return { ...config, begin: false, replace: note.hostId, seeds: note.seeds, isSuperseded: true }
 }
 
 function asideOf(directory: string, { hostId }: Note): string {

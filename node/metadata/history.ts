@@ -30,6 +30,8 @@ export interface History {
   readonly timelines?: readonly Timeline[]
   /** The number of forced recoveries. Of two diverged logs, the one with more of them wins. */
   readonly recoveries?: number
+  /** The nodes that the last forced recovery gave up. */
+  readonly forcedWithout?: readonly number[]
 }
 
 /** The last entry of a history, small enough for every heartbeat. */
@@ -42,16 +44,17 @@ export interface HistoryEnd {
 
 /** The history after one more entry. */
 export function historyAfter(history: History, entry: LogEntry<unknown>): History {
-  const { index: epoch, term, timeline: id, isForced } = entry
-  if (id === undefined) return { ...historyOf(history), epoch, term }
-  const timelines = [...(history.timelines ?? []), { id, term, epoch, previousTerm: history.term }]
-  const recoveries = (history.recoveries ?? 0) + (isForced === true ? 1 : 0)
-  return { epoch, term, timelines: timelines.slice(-MAX_TIMELINES), recoveries }
+  const { index: epoch, term, timeline: id, forcedWithout } = entry
+  const next = { ...historyOf(history), epoch, term }
+  if (id === undefined) return next
+  const timelines = [...(history.timelines ?? []), { id, term, epoch, previousTerm: history.term }].slice(-MAX_TIMELINES)
+  if (forcedWithout === undefined) return { ...next, timelines }
+  return { ...next, timelines, forcedWithout, recoveries: (history.recoveries ?? 0) + 1 }
 }
 
 /** Without the rest of a metadata state. */
-export function historyOf({ epoch, term, timelines = [], recoveries = 0 }: History): History {
-  return { epoch, term, timelines, recoveries }
+export function historyOf({ epoch, term, timelines = [], recoveries = 0, forcedWithout = [] }: History): History {
+  return { epoch, term, timelines, recoveries, forcedWithout }
 }
 
 export function endOf({ epoch, term, timelines }: History): HistoryEnd {

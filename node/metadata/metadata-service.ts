@@ -157,8 +157,8 @@ export class MetadataService implements ClusterMetadata {
   }
 
   /** See recovery/force-recovery.ts. */
-  forceLeadership(): void {
-    this.#replica.forceLeadership()
+  forceLeadership(lost: readonly number[]): void {
+    this.#replica.forceLeadership(lost)
   }
 
   subscribe(fn: (snapshot: Snapshot, previous: Snapshot) => void): Unsubscribe {

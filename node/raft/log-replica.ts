@@ -85,8 +85,8 @@ export class LogReplica<Data> {
     this.#step()
   }
 
-  forceLeadership(): void {
-    this.raft.forceLeadership()
+  forceLeadership(lost: readonly number[]): void {
+    this.raft.forceLeadership(lost)
     this.#step()
   }
 

@@ -19,8 +19,8 @@ export interface LogEntry<Data> {
   readonly data: Data | null
   /** On a leader's first entry: a random id, never 0 (metadata/history.ts). Older releases leave it out. */
   readonly timeline?: number
-  /** The leader was not elected: an operator forced a recovery. */
-  readonly isForced?: true
+  /** The leader was not elected: an operator forced a recovery, and gave these nodes up. */
+  readonly forcedWithout?: readonly number[]
 }
 
 export class RaftLog<Data> {

@@ -167,10 +167,10 @@ export class Raft<Data> {
   }
 
   /** Makes this node the leader and only voter without an election. Entries that only other nodes have are lost. */
-  forceLeadership(): void {
+  forceLeadership(lost: readonly number[]): void {
     this.#follow(this.#term + 1, 0)
     this.#vote = this.self
-    this.#lead({ voters: [this.self], isForced: true })
+    this.#lead({ voters: [this.self], forcedWithout: lost })
   }
 
   /** The index of the new entry. REQUIRES: this node leads; `canChangeVoters` when it is about them. */
@@ -369,7 +369,7 @@ export class Raft<Data> {
     else this.#lead()
   }
 
-  #lead(first: Pick<LogEntry<Data>, "voters" | "isForced"> = { voters: null }): void {
+  #lead(first: Pick<LogEntry<Data>, "voters" | "forcedWithout"> = { voters: null }): void {
     this.#role = "leader"
     this.#leader = this.self
     this.#round = 0

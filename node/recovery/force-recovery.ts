@@ -55,7 +55,7 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   if (request.isDryRun) return report
   if (isForced) {
     log.warn(`Forced recovery of the metadata log at epoch ${snapshot.epoch}, without ${report.lost.join(", ")}`)
-    metadata.forceLeadership()
+    metadata.forceLeadership([...numbers])
     await until(parts, () => metadata.isLeader, "This node could not write its metadata log")
   }
   try {
@@ -89,8 +89,8 @@ function needsForce({ metadata, heartbeats, admission }: NodeParts, lost: Readon
   const alive = nodes.find(({ node }) => lost.has(node) && heartbeats.isAlive(node))
   if (alive !== undefined) throw new OperationError(`${endpointOf(alive)} is up, and cannot be given up as lost`)
   if (metadata.leader !== 0 || voters.filter((node) => heartbeats.isAlive(node)).length * 2 > voters.length) {
-    const { recoveries = 0 } = metadata.history()
-    if (recoveries > 0) return false
+    const { forcedWithout = [] } = metadata.history()
+    if ([...lost].every((node) => forcedWithout.includes(node))) return false
     throw new OperationError("A majority of the voters is up: use nodetool removenode, or start a node with --replace")
   }
   const isGone = (node: number): boolean => lost.has(node) || !nodes.some((one) => one.node === node && one.lost === undefined)

@@ -39,6 +39,8 @@ export interface NodeConfig {
    * keep: serve from an old copy, or after too long an absence. Unset: the node replaces itself only where that is safe.
    */
   readonly onStaleData?: "replace" | "keep" | undefined
+  /** Set by a start that has moved stale data aside: `replace` is the former host id, which may be a member no more. */
+  readonly isSuperseded?: boolean
   /** The number that the node would like to have when it joins. */
   readonly wishedNumber?: number
   readonly dataCenter: string
