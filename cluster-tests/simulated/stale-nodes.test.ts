@@ -64,6 +64,20 @@ test("an old copy is noticed after its peers have restarted", async () => {
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual(["1 1"])
 })
 
+test("late messages of a node's previous process do not make it look down or stale", async () => {
+  const { cluster, start } = await startOperated()
+  const { hub } = cluster.simulation
+  hub.setConditions(3, 1, { delayMinMs: 8000, delayMaxMs: 8000, dropRate: 0, duplicateRate: 0 })
+  await cluster.wait(start(3))
+  await cluster.sleep(1000)
+  hub.setConditions(3, 1, null)
+  await cluster.wait(start(3))
+  await cluster.simulation.run(() => cluster.isWhole)
+  const untilMs = cluster.simulation.clock.monotonicMs() + 10_000
+  await cluster.simulation.run(() => !cluster.node(1).liveness.isAlive(3) || cluster.simulation.clock.monotonicMs() > untilMs)
+  expect(cluster.node(1).liveness.isAlive(3)).toBe(true)
+})
+
 test("an old copy does not serve while another node is down, unless the operator keeps it", async () => {
   const { cluster, start } = await withOldCopy()
   cluster.kill(2)

@@ -79,6 +79,7 @@ export class PeerChecks {
       ages.heard(from, 0, age)
       return true
     }
+    if (isPastRun(checked, run)) return false
     if (checked !== undefined && runOf(checked.hello).id === run) {
       if (checked.verdict !== null) return false
       if (!contradicts(metadata.state(), { epoch, term, timeline })) {
@@ -109,6 +110,7 @@ export class PeerChecks {
     const hello = parseHello(bytes.toString("utf8", at))
     if (hello === null) return
     const before = this.#checked.get(from)
+    if (isPastRun(before, runOf(hello).id)) return
     const isNewRun = before === undefined || runOf(before.hello).id !== runOf(hello).id
     if (isNewRun) absences.excuse(from, hello.servedSeconds)
     // The operator's choice covers what happened before the start, and no later absence.
@@ -170,4 +172,9 @@ export class PeerChecks {
     router.begin(VERB.hello, flags, 0).bytes(Buffer.from(JSON.stringify(hello)))
     router.send(node, LANE.control)
   }
+}
+
+/** A message of the peer's previous process may arrive after those of the present one. */
+function isPastRun(checked: Checked | undefined, run: number): boolean {
+  return checked !== undefined && runOf(checked.hello).id !== run && checked.hello.runs.some(({ id }) => id === run)
 }

@@ -49,8 +49,8 @@ export class PeerJudge {
     if (!this.#logged.has(refusal)) {
       if (this.#logged.size >= MAX_LOGGED) this.#logged.clear()
       this.#logged.add(refusal)
-      // A decommissioned node that still runs is no cause for alarm.
-      log[why === "left" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
+      // A decommissioned node may still run, and a late hello of a process that has ended looks like an old copy's.
+      log[why === "left" || why === "old" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
     }
     const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || isAlive(node.node))
     return { why, run, areOthersUp }
