@@ -1,6 +1,6 @@
 // A node whose data must not be used is refused whenever it first reaches a peer: an old copy, a removed node, and a
 // replica that was absent or could not store writes for longer than deletions are kept.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
@@ -76,6 +76,20 @@ test("late messages of a node's previous process do not make it look down or sta
   const untilMs = cluster.simulation.clock.monotonicMs() + 10_000
   await cluster.simulation.run(() => !cluster.node(1).liveness.isAlive(3) || cluster.simulation.clock.monotonicMs() > untilMs)
   expect(cluster.node(1).liveness.isAlive(3)).toBe(true)
+})
+
+test("a late heartbeat of a process that never served costs one exchange of hellos", async () => {
+  const { cluster } = await startOperated()
+  const { peerJudge } = cluster.node(1).parts
+  const judge = vi.spyOn(peerJudge, "judge")
+  const { diskAge, heartbeats } = cluster.node(3).parts
+  const { id } = diskAge.run
+  cluster.simulation.hub.setConditions(3, 1, { delayMinMs: 1, delayMaxMs: 1, dropRate: 0, duplicateRate: 0 })
+  Object.assign(diskAge.run, { id: id + 1 })
+  heartbeats.beat()
+  Object.assign(diskAge.run, { id })
+  await cluster.sleep(2000)
+  expect([judge.mock.calls.length, cluster.isWhole]).toEqual([1, true])
 })
 
 test("an old copy does not serve while another node is down, unless the operator keeps it", async () => {

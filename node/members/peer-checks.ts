@@ -45,7 +45,7 @@ interface Held {
   readonly messages: Buffer[]
   bytes: number
   ticks: number
-  heartbeat: Buffer | null
+  heartbeat: { readonly run: number; readonly bytes: Buffer } | null
 }
 
 export class PeerChecks {
@@ -73,7 +73,7 @@ export class PeerChecks {
     const checked = this.#checked.get(from)
     if (level === FEATURE_LEVEL.none) {
       if (this.#checked.delete(from) || !this.#admitted.has(from)) {
-        this.#admit(from)
+        this.#admit(from, 0)
         admittedUnchecked(from)
       }
       ages.heard(from, 0, age)
@@ -89,7 +89,7 @@ export class PeerChecks {
       }
     }
     if (checked !== undefined || this.#admitted.has(from)) this.#reset(from)
-    this.#heldOf(from).heartbeat = Buffer.from(bytes)
+    this.#heldOf(from).heartbeat = { run, bytes: Buffer.from(bytes) }
     this.#sendHello(from)
     return false
   }
@@ -127,16 +127,18 @@ export class PeerChecks {
   #judge(node: number, hello: Hello): Verdict | null {
     const verdict = this.#options.judge.judge(hello)
     this.#checked.set(node, { hello, verdict })
-    if (verdict === null) this.#admit(node)
+    if (verdict === null) this.#admit(node, runOf(hello).id)
     else this.#close(node)
     return verdict
   }
 
-  #admit(node: number): void {
+  #admit(node: number, run: number): void {
     const { messages = [], heartbeat = null } = this.#held.get(node) ?? {}
     this.#held.delete(node)
     this.#admitted.add(node)
-    for (const bytes of heartbeat === null ? messages : [heartbeat, ...messages]) this.#options.router.deliver(node, bytes)
+    // The heartbeat of another run would start the check again.
+    if (heartbeat?.run === run) messages.unshift(heartbeat.bytes)
+    for (const bytes of messages) this.#options.router.deliver(node, bytes)
   }
 
   #reset(node: number): void {
