@@ -25,7 +25,9 @@ test("a counter update that loses its quorum while the leader syncs is not told 
 })
 
 test("a TRUNCATE that is refused for want of a majority of the voters removes nothing, and fails no seed", async () => {
-  const { failure, history } = await run(drawScenario(7148, { workloads: ["truncations"] }), 7148)
+  // Four of seven replicas are a quorum, but two of five voters are no majority.
+  const text = "cluster nodes=7 copies=7\nload truncations\nwait 300ms\nkill node1\nkill node2\nkill node3\nwait 6s\ncheck"
+  const { failure, history } = await run(text, 2)
   expect(failure).toBeNull()
   expect(textTimeLine(history)).toMatch(/TRUNCATE .* => error server: Schema and topology changes need a majority/)
 })
