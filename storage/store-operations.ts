@@ -87,6 +87,12 @@ export class StoreOperations implements FileDigests {
     await this.#files.cleanUp(this.#table(table), owned)
   }
 
+  /** Writes each SSTable anew, in today's format and with the table's present compression. */
+  async rewrite(table: TableId): Promise<void> {
+    await this.flush([table])
+    await this.#files.cleanUp(this.#table(table), () => null)
+  }
+
   /** Rows of the table are about to be read elsewhere and brought here. To be called when that has ended: what it returns. */
   beginCopy(table: TableId): () => void {
     return this.#files.beginCopy(this.#table(table))

@@ -1,5 +1,4 @@
 // What is compacted and how fast; SSTables and indexes written anew.
-import { FULL_RANGE } from "../../data/token.ts"
 import { OperationError, UsageError } from "../admin/member-operations.ts"
 import type { Answer } from "../admin/operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
@@ -66,7 +65,6 @@ function thresholds(node: NodeParts, parameters: URLSearchParams): Answer {
   return { min: options.tiers.minThreshold, max: options.tiers.maxThreshold }
 }
 
-/** Each SSTable by itself, in today's format and with the table's present compression. */
 async function rewrite(node: NodeParts, parameters: URLSearchParams): Promise<void> {
-  for (const { id } of tablesOf(node, parameters)) await storageOf(node).cleanUp(id, () => [FULL_RANGE])
+  for (const { id } of tablesOf(node, parameters)) await storageOf(node).rewrite(id)
 }

@@ -57,6 +57,8 @@ export interface Choice {
   readonly boundaries: readonly bigint[]
   /** What lies outside of these ranges is left out; absent: nothing is. */
   readonly owned?: readonly TokenRange[]
+  /** Everything is owned, and the input is written anew all the same. */
+  readonly isRewrite?: boolean
   /** Rows that are left out; absent: none are. */
   readonly forgotten?: readonly ForgottenRow[]
 }

@@ -16,6 +16,7 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { CompactionRecord, RunningCompaction } from "../../data/local-store.ts"
 import { toBigInt } from "../../data/timestamp.ts"
+import { FULL_RANGE } from "../../data/token.ts"
 import { Buffer, assert, md5 } from "../../runtime/pure.ts"
 import type { Background } from "./background.ts"
 import type { Flushes } from "./flushes.ts"
@@ -187,18 +188,20 @@ export class Compactor {
 
   /**
    * Removes what lies outside of the ranges from the SSTables there are, each by itself. The ranges are asked for when the SSTables are
-   * chosen: what comes later, perhaps to a new owner, is in others.
+   * chosen: what comes later, perhaps to a new owner, is in others. An SSTable with nothing to remove stays as it is.
+   * Without ranges, every SSTable is written anew with all that it has.
    */
-  async cleanUp(table: TableStore, ownedNow: () => readonly TokenRange[]): Promise<void> {
+  async cleanUp(table: TableStore, ownedNow: () => readonly TokenRange[] | null): Promise<void> {
     this.#reserved.add(table)
     try {
       while (this.#runningIn(table).length > 0) await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
       const owned = ownedNow()
+      const scope = owned === null ? { owned: [FULL_RANGE], isRewrite: true } : { owned }
       let failure: unknown = null
       for (const one of this.#tablesOf(table)) {
         if (this.#background.isClosed) break
         // On a full disk, a later SSTable may make room for the next attempt at this one.
-        await this.#begin(table, merge("cleanup", [one], { level: one.level, owned })).ended.catch((error: unknown) => {
+        await this.#begin(table, merge("cleanup", [one], { level: one.level, ...scope })).ended.catch((error: unknown) => {
           if (kindOfError(error) !== "expected") throw error
           failure ??= error
         })
@@ -343,7 +346,8 @@ export class Compactor {
         table: table.schema.descriptor, inputs: inputs.map(({ path }) => path), control: control.shared, partitionLimits,
         output: { directory, firstNumber, count, maxOutputBytes: choice.maxOutputBytes, boundaries: choice.boundaries },
         purge: choice.owned === undefined && choice.forgotten === undefined && this.#mayPurge(table) ? this.#fence(table, inputs) : null,
-        ...(choice.owned === undefined ? {} : { owned: choice.owned }), ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
+        ...(choice.owned === undefined || choice.isRewrite === true ? {} : { owned: choice.owned }),
+        ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
       }
       const result = await unlessCleared(table, generation, jobs.run("compact", spec, this.#background.signal))
       if (result === null || result.isUnchanged === true) return

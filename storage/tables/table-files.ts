@@ -74,7 +74,7 @@ export class TableFiles {
   get longestWaitMs(): number {
     return this.#flushes.longestWaitMs
   }
-  async cleanUp(table: TableStore, owned: () => readonly TokenRange[]): Promise<void> {
+  async cleanUp(table: TableStore, owned: () => readonly TokenRange[] | null): Promise<void> {
     await this.#compactor.cleanUp(table, owned)
   }
   beginCopy(table: TableStore): () => void {
