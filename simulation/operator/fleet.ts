@@ -2,6 +2,7 @@
 // records how each start ended; what to do about a refused node is decided in supervisor.ts.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
+import type { Refusal } from "../../node/members/admission.ts"
 import { operationParts } from "../../node/operation-parts.ts"
 import type { NodePorts } from "../../node/ports.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -35,7 +36,7 @@ export class Machine {
   /** Of the last process; empty: its disk is empty. */
   hostId = ""
   /** Given to the next start. */
-  options: Partial<NodeConfig> & { onStaleData?: "keep" | "replace" } = {}
+  options: Partial<NodeConfig> = {}
   /** Why the last start failed, until the supervisor has dealt with it. */
   startError: Error | null = null
   /** Null: no process runs. */
@@ -94,9 +95,9 @@ export class Fleet {
     return this.metadata.current()
   }
 
-  /** The node runs, but its peers have refused it and it waits for the operator. */
-  isRefused(machine: Machine): boolean {
-    return this.cluster.isRunning(machine.id) && ((this.partsOf(machine) as { admission?: { refusal: unknown } }).admission?.refusal ?? null) !== null
+  /** Why the peers refuse a node that had already started; null: they do not. */
+  refusalOf(machine: Machine): Refusal | null {
+    return this.cluster.isRunning(machine.id) ? this.partsOf(machine).admission.refusal : null
   }
 
   partsOf({ id }: Machine): NodeParts {
@@ -169,11 +170,17 @@ export class Fleet {
   }
 
   /** Runs an admin operation, as nodetool does. Resolves with the reason if it is refused, else with null. */
-  async operate(machine: Machine, verb: string, parameters: Record<string, string> = {}): Promise<string | null> {
+  operate(machine: Machine, verb: string, parameters: Record<string, string> = {}): Promise<string | null> {
     const operation = OPERATIONS[verb]
-    if (operation === undefined) return `there is no operation ${verb}`
+    assert(operation !== undefined, `there is an operation ${verb}`)
+    return this.attempt(machine, (parts) => operation(operationParts(parts), new URLSearchParams(parameters)))
+  }
+
+  /** As `operate`, for any work on the node. */
+  async attempt(machine: Machine, work: (parts: NodeParts) => unknown): Promise<string | null> {
+    if (!this.cluster.isRunning(machine.id)) return "the node has stopped"
     try {
-      const answer = operation(operationParts(this.partsOf(machine)), new URLSearchParams(parameters))
+      const answer = work(this.partsOf(machine))
       return (await this.whileRunning(machine, Promise.resolve(answer))) === null ? "the node has stopped" : null
     } catch (error) {
       if (kindOfError(error) !== "expected") this.#events.failed(error)
@@ -227,9 +234,8 @@ export class Fleet {
     clock.skewMicros = machine.clockErrorMs * 1000
     // In an event of its own, so that the caller does not run on in a process that is dead.
     const end = (): void => void clock.after(0, () => this.kill(machine))
-    const restart = { restart: end }
     return {
-      ...ports, ...restart, exit: end,
+      ...ports, restart: end, exit: end,
       openNetwork: (identity, member) => {
         machine.hostId = identity.hostId
         return ports.openNetwork(identity, member)

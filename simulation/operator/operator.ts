@@ -13,8 +13,8 @@ const LONGEST_JUMP_MS = DAY_MS
 /** After a jump: enough for a heartbeat, and for a round of scheduled repair. */
 const AWAKE_MS = 700
 /** For an operation that a fault may be blocking. */
-const OPERATION_WAIT_MS = 12_000
-const STUCK_AFTER_MS = 150_000
+const OPERATION_WAIT_MS = 8000
+const STUCK_AFTER_MS = 90_000
 
 interface Fault {
   /** It ends after so many more operations. */
@@ -106,10 +106,11 @@ export class Operator {
   async settle(): Promise<void> {
     const { supervisor, world } = this
     await this.#endFaults(() => true)
-    for (const deadlineMs = world.nowMs + STUCK_AFTER_MS; world.nowMs < deadlineMs; ) {
-      if (await supervisor.until(() => supervisor.unfinished === null, OPERATION_WAIT_MS)) return supervisor.noteSettled()
-    }
-    world.fail(`the cluster is stuck: ${supervisor.unfinished}`)
+    const isSettled = (): boolean => supervisor.unfinished === null
+    supervisor.isLastResort = !(await supervisor.until(isSettled, OPERATION_WAIT_MS))
+    if (await supervisor.until(isSettled, STUCK_AFTER_MS)) supervisor.noteSettled()
+    else world.fail(`the cluster is stuck: ${supervisor.unfinished}${world.describeNodes()}`)
+    supervisor.isLastResort = false
   }
 
   /** Stops the clients, and checks every quorum. */

@@ -6,10 +6,12 @@
 //   a node is refused for its stale data          starts it with on_stale_data: keep after a full restore, else replace
 //   a node is refused and is not a member         empties its disk, and replaces the member at its address or retires it
 //   a member has no machine                       removenode
+//   half of the voters are lost                   forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { JoinRefusedError } from "../../node/members/membership.ts"
 import { SupersededError } from "../../node/members/self-replacement.ts"
+import { forceRecovery } from "../../node/recovery/force-recovery.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
@@ -28,11 +30,14 @@ export class Supervisor {
   readonly restored = new Set<string>()
   /** Null: no ALTER KEYSPACE is outstanding. */
   wantedFactors: Factors | null = null
+  /** No fault is left that could end, and waiting has not helped: data may be given up to get the cluster going. */
+  isLastResort = false
   readonly #world: World
   readonly #random: Random
   readonly #lostHosts = new Set<string>()
   readonly #notBeforeMs = new Map<string, number>()
   #altering: Promise<void> | null = null
+  #isRecovering = false
   #leastQuorum = Infinity
 
   constructor(world: World, random: Random) {
@@ -88,6 +93,7 @@ export class Supervisor {
     for (const machine of fleet.machines.filter(({ isOn }) => isOn)) this.#keepRunning(machine)
     const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
     if (coordinators.length === 0) return
+    if (this.isLastResort) this.#recoverMajority(coordinators)
     for (const [machine, parameters] of this.leaving) this.#decommission(machine, parameters)
     for (const { hostId } of this.#orphans()) {
       if (this.#isDue(hostId)) void fleet.operate(pick(this.#random, coordinators), "removenode", { host: hostId })
@@ -151,7 +157,10 @@ export class Supervisor {
     machine.startError = null
     // The node's own decision excuses no loss: it must give its data up only when the others have it.
     if (error instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
-    if (error instanceof JoinRefusedError || fleet.isRefused(machine)) this.#answerRefusal(machine)
+    const refusal = fleet.refusalOf(machine)
+    const reason = error instanceof JoinRefusedError ? error.message : refusal?.remedy === "replace" ? null : refusal?.reason
+    const isWaiting = reason?.includes("other nodes are down") === true && !this.isLastResort
+    if (typeof reason === "string" && !isWaiting) this.#answerRefusal(machine)
     if (machine.isOn && machine.clock === null && this.#isDue(machine.name)) fleet.start(machine)
   }
 
@@ -176,6 +185,24 @@ export class Supervisor {
     this.#countLoss(predecessor.hostId, this.#leastQuorum)
     fleet.wipe(machine)
     machine.options = { replace: predecessor.hostId }
+  }
+
+  #recoverMajority(coordinators: readonly Machine[]): void {
+    const world = this.#world
+    const { fleet } = world
+    const { voters } = fleet.metadata
+    const lost = this.lostMembers
+    const survivors = coordinators.filter(({ hostId }) => !this.#lostHosts.has(hostId))
+    if (lost.filter(({ node }) => voters.includes(node)).length * 2 < voters.length) return
+    if (survivors.length === 0 || this.#isRecovering || !this.#isDue("recover")) return
+    const survivor = pick(this.#random, survivors)
+    const request = { lost: lost.map(({ hostId }) => hostId), isDryRun: false }
+    this.#isRecovering = true
+    void fleet.attempt(survivor, (parts) => forceRecovery(parts, request)).then((refusal) => {
+      this.#isRecovering = false
+      const names = lost.map(({ listenAddress }) => listenAddress).join(", ")
+      world.note(`  forcerecovery on ${survivor.name} without ${names}${refusal === null ? "" : `: ${refusal}`}`)
+    })
   }
 
   #decommission(machine: Machine, parameters: Record<string, string> | null): void {

@@ -54,6 +54,18 @@ export class World {
     this.failure ??= message
   }
 
+  /** Each node's view of the cluster, for a failure message. */
+  describeNodes(): string {
+    return this.fleet.machines.map((machine) => {
+      if (!this.fleet.cluster.isRunning(machine.id)) return `\n  ${machine.name}: ${machine.clock === null ? "down" : "starting"}`
+      const { self, metadata, heartbeats } = this.fleet.partsOf(machine)
+      const members = metadata.state().nodes.map(({ node, state, lost }) =>
+        `${node}${state === "normal" ? "" : ` ${state}`}${lost === undefined ? "" : " lost"}${heartbeats.isAlive(node) ? "" : " down"}`)
+      return `\n  ${machine.name}: number ${self}, epoch ${metadata.current().epoch}, leader ${metadata.leader}, `
+        + `voters ${metadata.voters.join(" ")}, members ${members.join(", ")}`
+    }).join("")
+  }
+
   note(text: string): void {
     this.operations.push(`${timeText(this.nowMs)}  ${text}`)
     this.history.note("scenario", text)
