@@ -1,0 +1,56 @@
+// Faults that only a sequence of operations brings out, each with the first seed of the operator workload that finds
+// it. The seeds shift whenever nodes send other messages; the test starts at that seed and allows 500.
+import type { PlantedBug } from "./planted-bug.ts"
+
+const LOST = /an acknowledged write is lost|a deleted row is back/
+
+export const OPERATOR_BUGS: readonly (PlantedBug & { readonly seed: number; readonly symptom: RegExp })[] = [
+  {
+    name: "too-few-sources", seed: 1, symptom: LOST, file: "coordinator/moves/copy-sources.ts",
+    right: "readReplication(snapshot, keyspace), ordered), going)",
+    wrong: "{ dataCenters: new Map(), factor: read.length }, ordered), going)",
+  },
+  {
+    name: "fresh-paxos-lifetime", seed: 1, symptom: /a deleted row is back.*ks\.locks/,
+    file: "coordinator/paxos/paxos-table.ts",
+    right: "this.#set(columns[0], updateExpiresAt,", wrong: "this.#set(columns[0], this.#expirySeconds,",
+    more: [
+      {
+        file: "coordinator/paxos/paxos-table.ts",
+        right: "this.#nowSeconds < updateExpirySeconds(this.#table, proposal) ? proposal : empty", wrong: "proposal",
+      },
+      {
+        file: "coordinator/paxos/commits.ts",
+        right: "nowSeconds >= replayExpirySeconds(table, repair.commit)", wrong: "false",
+      },
+    ],
+  },
+  {
+    name: "future-ballot-spreads", seed: 1, symptom: /a deleted row is back.*ks\.locks/,
+    file: "coordinator/paxos/ballots.ts",
+    right: "Math.max(this.#timestamps.nextMicros(),", wrong: "Math.max(this.#lastMicros + 1, this.#timestamps.nextMicros(),",
+  },
+  {
+    name: "diverged-logs-admitted", seed: 1, symptom: /different schemas|never written to it/,
+    file: "node/metadata/history.ts", right: "if (epoch > history.epoch) return false", wrong: "return false",
+  },
+  {
+    name: "old-copy-checked-once", seed: 1, symptom: LOST, file: "node/members/peer-checks.ts",
+    right: "const verdict = this.#options.judge.judge(hello)",
+    wrong: 'const found = this.#options.judge.judge(hello), verdict = found?.why === "old" ? null : found',
+    more: [{ file: "node/stale-data.ts", right: "void this.#askUnchecked()", wrong: "" }],
+  },
+  {
+    name: "counter-led-by-former-owner", seed: 1, symptom: /is lost.*ks\.counters/,
+    file: "coordinator/counters/counter-leader.ts",
+    right: "placement === LOCAL_PLACEMENT || placement.read.includes(this.#self)", wrong: "true",
+  },
+  {
+    name: "no-replica-left", seed: 1, symptom: LOST, file: "coordinator/cluster/stranded-data.ts",
+    right: "willOwn(node) && factorOf(replication, node.dataCenter) > 0", wrong: "willOwn(node)",
+  },
+  {
+    name: "full-disk-counts-as-present", seed: 1, symptom: /a deleted row is back/, file: "node/members/store-health.ts",
+    right: "this.#refusedAt = { ...position }", wrong: "",
+  },
+]
