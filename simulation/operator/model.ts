@@ -35,8 +35,8 @@ export class RowModel {
   isBusy = false
   /** Why the row may have lost writes; null: it must not. */
   exemption: string | null = null
-  /** Disks of its replicas that were lost since the cluster last had full redundancy. */
-  lostCopies = 0
+  /** The host ids of its replicas whose disks were lost since the cluster last had full redundancy. */
+  readonly lostCopies = new Set<string>()
   readonly #isCounter: boolean
   readonly #versions: Version[] = []
 
@@ -140,16 +140,16 @@ export class Model {
   }
 
   /** A disk is gone. `quorum`: the fewest replicas that have acknowledged a write since redundancy was last full. */
-  loseDisk(isReplica: (row: RowModel) => boolean, quorum: number): void {
+  loseDisk(hostId: string, isReplica: (row: RowModel) => boolean, quorum: number): void {
     for (const row of this.rows) {
       if (row.table === "batches" && row.isInDoubt) this.unloggedBatches.add(row)
-      if (isReplica(row) && ++row.lostCopies >= quorum) row.exemption ??= "a quorum of its disks was lost"
+      if (isReplica(row) && row.lostCopies.add(hostId).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
     }
   }
 
   /** Every range has all its replicas again, and each has streamed its data. */
   redundancyRestored(): void {
-    for (const row of this.rows) row.lostCopies = 0
+    for (const row of this.rows) row.lostCopies.clear()
   }
 
   /** All disks are copies now, of which the oldest was taken at this time. */

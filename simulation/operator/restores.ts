@@ -17,9 +17,10 @@ export async function restoreOne(operator: Operator): Promise<boolean> {
   operator.later(random.below(2), async () => {
     await operator.settle()
     await operator.missWrites()
-    // A copy that is less than MARK_MS behind passes as a power loss.
     await operator.settle()
-    await operator.passTime(pick(random, [2 * MARK_MS, 2 * MARK_MS, HOUR_MS, 3 * DAY_MS]))
+    // A more recent copy passes as a power loss: the disk must have marked its age, and the peers have saved it.
+    await operator.passTime(MARK_MS)
+    await operator.passTime(pick(random, [MARK_MS, MARK_MS, HOUR_MS, 3 * DAY_MS]))
     if (!fleet.serving.includes(machine) || fleet.machines.length < 3) return
     if (oneIn(random, 4)) await restartPeers(operator, machine)
     world.note(`restore the disk of ${machine.name} from its copy`)

@@ -127,9 +127,9 @@ export class Supervisor {
   #countLoss(hostId: string, tolerated: number): void {
     const { fleet: { snapshot }, model } = this.#world
     const member = [...snapshot.nodes.values()].find((node) => node.hostId === hostId)
-    if (member === undefined || this.#lostHosts.has(hostId)) return
+    if (member === undefined) return
     this.#lostHosts.add(hostId)
-    model.loseDisk(({ k }) => placementOf(snapshot, k).write.includes(member.node), tolerated)
+    model.loseDisk(hostId, ({ k }) => placementOf(snapshot, k).write.includes(member.node), tolerated)
   }
 
   #noteQuorum(): void {
@@ -156,7 +156,9 @@ export class Supervisor {
     const error = machine.startError
     machine.startError = null
     // The node's own decision excuses no loss: it must give its data up only when the others have it.
-    if (error instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
+    if (error instanceof SupersededError) {
+      this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#leastQuorum : Infinity)
+    }
     const refusal = fleet.refusalOf(machine)
     const reason = error instanceof JoinRefusedError ? error.message : refusal?.remedy === "replace" ? null : refusal?.reason
     const isWaiting = reason?.includes("other nodes are down") === true && !this.isLastResort
