@@ -227,7 +227,7 @@ export class Supervisor {
 
   async #alter(machine: Machine, factors: Factors): Promise<void> {
     const { outcome, error } = await this.#world.ask(machine, `ALTER KEYSPACE ks WITH replication = ${replicationText(factors)}`)
-    const isRejected = error.startsWith("ConfigurationError") && !/moving|try again|yet to be/i.test(error)
+    const isRejected = /no replica|Unrecognized strategy option/.test(error)
     if (isRejected) this.#world.note(`  refused: ${error}`)
     if ((outcome === "done" || isRejected) && this.wantedFactors === factors) this.wantedFactors = null
     this.#altering = null
