@@ -3,6 +3,7 @@
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import type { Refusal } from "../../node/members/admission.ts"
+import { SupersededError } from "../../node/members/self-replacement.ts"
 import { operationParts } from "../../node/operation-parts.ts"
 import type { NodePorts } from "../../node/ports.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -37,7 +38,7 @@ export class Machine {
   hostId = ""
   /** Given to the next start. */
   options: Partial<NodeConfig> = {}
-  /** Why the last start failed, until the supervisor has dealt with it. */
+  /** Why the last process ended by itself, until the supervisor has dealt with it. */
   startError: Error | null = null
   /** Null: no process runs. */
   clock: SimulatedClock | null = null
@@ -234,8 +235,12 @@ export class Fleet {
     clock.skewMicros = machine.clockErrorMs * 1000
     // In an event of its own, so that the caller does not run on in a process that is dead.
     const end = (): void => void clock.after(0, () => this.kill(machine))
+    const restart = (): void => {
+      machine.startError = new SupersededError("the node replaces itself")
+      end()
+    }
     return {
-      ...ports, restart: end, exit: end,
+      ...ports, restart, exit: end,
       openNetwork: (identity, member) => {
         machine.hostId = identity.hostId
         return ports.openNetwork(identity, member)
