@@ -28,7 +28,8 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly seed: number; read
   {
     name: "future-ballot-spreads", seed: 1, symptom: /a deleted row is back.*ks\.locks/,
     file: "coordinator/paxos/ballots.ts",
-    right: "Math.max(this.#timestamps.nextMicros(),", wrong: "Math.max(this.#lastMicros + 1, this.#timestamps.nextMicros(),",
+    right: "Math.max(this.#timestamps.nextMicros(),",
+    wrong: "Math.max(this.#lastMicros + 1, this.#timestamps.nextMicros(),",
   },
   {
     name: "diverged-logs-admitted", seed: 1, symptom: /different schemas|never written to it/,
@@ -50,7 +51,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly seed: number; read
     right: "willOwn(node) && factorOf(replication, node.dataCenter) > 0", wrong: "willOwn(node)",
   },
   {
-    name: "full-disk-counts-as-present", seed: 1, symptom: /a deleted row is back/, file: "node/members/store-health.ts",
-    right: "this.#refusedAt = { ...position }", wrong: "",
+    name: "full-disk-counts-as-present", seed: 1, symptom: /a deleted row is back/,
+    file: "node/members/store-health.ts", right: "this.#refusedAt = { ...position }", wrong: "",
   },
 ]

@@ -66,7 +66,8 @@ async function viewProblem(world: World): Promise<string | null> {
     const k = keyOf.get(partition)
     const ghost = rows.find(({ key }) => key[1] !== k && isChecked(key[1]))
     if (ghost !== undefined) return `${reader} finds a ghost row v=${partition} k=${ghost.key[1]} in the view`
-    if (k !== undefined && isChecked(k) && rows.length === 0) return `${reader} misses the row v=${partition} k=${k} in the view`
+    const isMissing = k !== undefined && isChecked(k) && rows.length === 0
+    if (isMissing) return `${reader} misses the row v=${partition} k=${k} in the view`
   }
   return null
 }
@@ -77,8 +78,8 @@ async function batchProblem(world: World): Promise<string | null> {
   if (typeof found === "string") return found
   const half = model.rowsOf("batches").find((row) => {
     const other = model.find("batches", row.k + BATCH_OFFSET, 0)
-    if (other === null || row.exemption !== null || other.exemption !== null || model.unloggedBatches.has(row)) return false
-    return found.get(row.k) !== found.get(other.k)
+    if (other === null || row.exemption !== null || other.exemption !== null) return false
+    return !model.unloggedBatches.has(row) && found.get(row.k) !== found.get(other.k)
   })
   return half === undefined ? null : `the logged batch on k=${half.k} is half applied`
 }

@@ -222,7 +222,8 @@ export class Fleet {
     const { tokensPerNode, keepsHints } = this.#plan
     const { dataCenter, rack, options } = machine
     const storage = {
-      ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: SEGMENT_BYTES, ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
+      ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: SEGMENT_BYTES,
+      ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
     }
     // A node that is listed first may begin a cluster of its own, so its own address is left out.
     const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)

@@ -70,8 +70,8 @@ export async function setWrongClock(operator: Operator): Promise<boolean> {
   return true
 }
 
-/** What one node sends to some others is delayed, during the next operations. */
-export async function slowLink(operator: Operator): Promise<boolean> {
+/** What one node sends to some others is delayed, during this and so many further operations. */
+export async function slowLink(operator: Operator, operations = 1): Promise<boolean> {
   const { world, world: { fleet }, random, traffic } = operator
   const machine = chooseMachine(operator)
   if (machine === null || traffic.favorite !== null) return false
@@ -83,7 +83,7 @@ export async function slowLink(operator: Operator): Promise<boolean> {
   const conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
   for (const { id } of targets) hub.setConditions(machine.id, id, conditions)
   traffic.favorite = machine
-  operator.addFault(machine, 1 + random.below(2), async () => {
+  operator.addFault(machine, operations, async () => {
     world.note(`  end the delay of ${machine.name}`)
     for (const { id } of targets) hub.setConditions(machine.id, id, null)
     traffic.favorite = null

@@ -76,14 +76,15 @@ export class RowModel {
     if (value === null && !candidates.some(({ outcome }) => outcome === "done")) return true
     const marginMs = clockErrorMs + TTL_ROUNDING_MS
     return candidates.some(({ value: written, begunMs, endedMs, ttlMs = Infinity }) =>
-      (written === value && nowMs <= endedMs + ttlMs + marginMs) || (value === null && nowMs >= begunMs + ttlMs - marginMs))
+      (written === value && nowMs <= endedMs + ttlMs + marginMs)
+      || (value === null && nowMs >= begunMs + ttlMs - marginMs))
   }
 
   /** Its last writes, for a failure message. */
   describe(timeText: (ms: number) => string): string {
     const writes = this.#versions.filter(({ outcome }) => outcome !== "refused").slice(-6).map((version) => {
       const { value, isConditional, ttlMs, outcome, begunMs } = version
-      const how = `${isConditional === true ? " conditionally" : ""}${ttlMs === undefined ? "" : ` with TTL ${ttlMs / 1000}`}`
+      const how = isConditional === true ? " conditionally" : ttlMs === undefined ? "" : ` with TTL ${ttlMs / 1000}`
       const what = value === null ? "deleted" : `${this.#isCounter ? "added" : "wrote"} ${value}`
       return `\n  ${timeText(begunMs)} ${what}${how}: ${outcome === "done" ? "acknowledged" : "outcome unknown"}`
     })
@@ -143,7 +144,8 @@ export class Model {
   loseDisk(hostId: string, isReplica: (row: RowModel) => boolean, quorum: number): void {
     for (const row of this.rows) {
       if (row.table === "batches" && row.isInDoubt) this.unloggedBatches.add(row)
-      if (isReplica(row) && row.lostCopies.add(hostId).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
+      if (!isReplica(row)) continue
+      if (row.lostCopies.add(hostId).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
     }
   }
 
@@ -154,6 +156,8 @@ export class Model {
 
   /** All disks are copies now, of which the oldest was taken at this time. */
   restoreAll(oldestCopyMs: number): void {
-    for (const row of this.rows) if (row.lastWrittenMs >= oldestCopyMs) row.exemption ??= "it was written after the backup"
+    for (const row of this.rows) {
+      if (row.lastWrittenMs >= oldestCopyMs) row.exemption ??= "it was written after the backup"
+    }
   }
 }

@@ -34,7 +34,8 @@ export interface Plan {
 
 export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions = {}): Plan {
   const random = new SimulatedRandom(`operator plan ${seed}`)
-  const nodes = range === undefined ? pick(random, [3, 3, 3, 4, 4, 5]) : range[0] + random.below(range[1] - range[0] + 1)
+  const nodes = range === undefined
+    ? pick(random, [3, 3, 3, 4, 4, 5]) : range[0] + random.below(range[1] - range[0] + 1)
   const kinds = shuffled(random, OPERATION_KINDS).slice(0, 2 + random.below(4))
   const count = 4 + random.below(4)
   return {

@@ -51,7 +51,9 @@ export async function checkQuorums(world: World): Promise<void> {
 }
 
 /** Of these partitions and of all that some replica holds. Empty if the metadata changes meanwhile. */
-export async function readQuorums(world: World, table: TableSchema, partitions: readonly number[]): Promise<QuorumAnswer[]> {
+export async function readQuorums(
+  world: World, table: TableSchema, partitions: readonly number[],
+): Promise<QuorumAnswer[]> {
   const { snapshot } = world.fleet
   const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + world.nowMs) / 1000))
   const nodes = readableNodes(world, snapshot)
@@ -66,8 +68,8 @@ export async function readQuorums(world: World, table: TableSchema, partitions: 
     const replicas = placementOf(snapshot, partition).read.filter((node) => byNode.has(node))
     return subsets(replicas, size).map((members) => {
       const versions = members.map((node) => ({ node, partitions: [byNode.get(node)?.get(partition) ?? []].flat() }))
-      const addresses = members.map((node) => snapshot.nodes.get(node)?.listenAddress)
-      return { reader: `the quorum of ${addresses.join(", ")}`, partition, rows: mergedRows(command, partition, versions) }
+      const reader = `the quorum of ${members.map((node) => snapshot.nodes.get(node)?.listenAddress).join(", ")}`
+      return { reader, partition, rows: mergedRows(command, partition, versions) }
     })
   })
 }
@@ -80,12 +82,12 @@ function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
   return views.toSorted((a, b) => b.length - a.length)[0] ?? []
 }
 
-async function readReplica({ fleet }: World, parts: NodeParts, { table, ...rest }: ReadCommand): Promise<ReplicaAnswer | null> {
-  const own = parts.metadata.current().schema.tableById(table.id)
+async function readReplica({ fleet }: World, parts: NodeParts, command: ReadCommand): Promise<ReplicaAnswer | null> {
+  const own = parts.metadata.current().schema.tableById(command.table.id)
   const machine = fleet.machines.find(({ hostId }) => hostId === parts.identity.hostId)
   if (own === null || machine === undefined) return null
   const writer = new ResponseWriter()
-  const reading = Promise.resolve(parts.store.read({ ...rest, table: own }, writer)).then(() => true)
+  const reading = Promise.resolve(parts.store.read({ ...command, table: own }, writer)).then(() => true)
   if ((await fleet.whileRunning(machine, reading)) === null) return null
   return { node: parts.self, partitions: readResponse(writer.out.take()) }
 }

@@ -47,7 +47,9 @@ export async function restoreAll(operator: Operator): Promise<boolean> {
   await operator.traffic.stop()
   world.note("restore all disks from their copies")
   model.restoreAll(oldestMs)
-  for (const [name, state] of model.extraTables) if (tablesBefore.get(name) !== state) model.extraTables.set(name, "unknown")
+  for (const [name, state] of model.extraTables) {
+    if (tablesBefore.get(name) !== state) model.extraTables.set(name, "unknown")
+  }
   for (const [machine, copy] of copies) {
     restoreDisk(operator, machine, copy)
     supervisor.restored.add(machine.hostId)

@@ -57,7 +57,8 @@ export async function decommission(operator: Operator): Promise<boolean> {
   const machine = pick(random, healthy)
   const others = world.fleet.machines.filter((other) => other !== machine && !supervisor.leaving.has(other))
   const isForced = shortDataCenter(operator, others) !== null
-  if (isForced && (!oneIn(random, 2) || !others.some(({ dataCenter }) => dataCenter === machine.dataCenter))) return false
+  const isLast = !others.some(({ dataCenter }) => dataCenter === machine.dataCenter)
+  if (isForced && (!oneIn(random, 2) || isLast)) return false
   world.note(`decommission ${machine.name}${isForced ? " --force" : ""}`)
   supervisor.leaving.set(machine, isForced ? { force: "true" } : {})
   // No other node takes its place as a replica.

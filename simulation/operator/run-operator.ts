@@ -32,6 +32,7 @@ const OPERATIONS: Readonly<Record<OperationKind, (operator: Operator) => Promise
   "outage": outage,
   "slow-link": slowLink,
 }
+const MOVEMENTS: ReadonlySet<OperationKind> = new Set(["add", "decommission", "move", "alter-keyspace"])
 const PAUSES_MS = [0, 0, 0, 0, HOUR_MS, DAY_MS, 3 * DAY_MS, 5 * DAY_MS]
 const LAST_PAUSES_MS = [0, 3 * DAY_MS, 7 * DAY_MS, 11 * DAY_MS]
 const DRAWS_PER_OPERATION = 4
@@ -51,7 +52,8 @@ export async function runOperator(plan: Plan): Promise<SimulationResult> {
     world.fail(error instanceof Error ? String(error.stack) : String(error))
   }
   const failure = world.failure === null ? null : {
-    message: `${world.failure}\noperations:\n${world.operations.join("\n")}`, step: null, place: `on ${timeText(world.nowMs)}`,
+    message: `${world.failure}\noperations:\n${world.operations.join("\n")}`,
+    step: null, place: `on ${timeText(world.nowMs)}`,
   }
   return { failure, history: world.history.entries, events: scheduler.eventCount, trace: trace.hash() }
 }
@@ -62,14 +64,25 @@ async function run(operator: Operator): Promise<void> {
   for (let left = plan.operations; left > 0; left--) {
     await traffic.burst()
     if (oneIn(random, 3)) await operator.missWrites()
-    for (let draws = DRAWS_PER_OPERATION; draws > 0; draws--) if (await OPERATIONS[pick(random, plan.kinds)](operator)) break
+    await performOne(operator)
     await operator.advance(left === 1)
     if (plan.overlaps && oneIn(random, 2)) continue
     await operator.finish()
     await operator.check()
+    if (oneIn(random, 2)) await traffic.readDeletedSerially()
     if (!operator.hasBriefFault) await operator.passTime(pick(random, PAUSES_MS))
   }
   await end(operator)
+}
+
+/** Draws again if the operation is not possible now. A slow link matters most while ranges move. */
+async function performOne(operator: Operator): Promise<void> {
+  const { world: { plan }, random } = operator
+  for (let draws = DRAWS_PER_OPERATION; draws > 0; draws--) {
+    const kind = pick(random, plan.kinds)
+    if (plan.kinds.includes("slow-link") && MOVEMENTS.has(kind)) await slowLink(operator, 0)
+    if (await OPERATIONS[kind](operator)) return
+  }
 }
 
 async function begin({ world, world: { fleet, plan } }: Operator): Promise<void> {
@@ -80,8 +93,9 @@ async function begin({ world, world: { fleet, plan } }: Operator): Promise<void>
   }
   while (fleet.serving.length < plan.nodes || !fleet.cluster.isWhole) await world.sleep(20)
   const factors = { [plan.strategy === "SimpleStrategy" ? "replication_factor" : "dc1"]: plan.factor }
-  world.note(`start ${plan.nodes} nodes with replication ${replicationText(factors)}${plan.keepsHints ? "" : ", without hints"}`)
-  for (const text of [`CREATE KEYSPACE ks WITH replication = ${replicationText(factors)}`, ...SCHEMA]) {
+  const replication = replicationText(factors)
+  world.note(`start ${plan.nodes} nodes with replication ${replication}${plan.keepsHints ? "" : ", without hints"}`)
+  for (const text of [`CREATE KEYSPACE ks WITH replication = ${replication}`, ...SCHEMA]) {
     const { error } = await world.ask(pick(fleet.cluster.simulation.random, machines), text)
     if (error !== "") world.fail(`${error} for ${text}`)
   }

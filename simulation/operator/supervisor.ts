@@ -4,7 +4,7 @@
 //   what it sees                                  what it does
 //   a machine that is on has no process           starts it
 //   a node is refused for its stale data          starts it with on_stale_data: keep after a full restore, else replace
-//   a node is refused and is not a member         empties its disk, and replaces the member at its address or retires it
+//   a node is refused and is not a member         wipes it and replaces the member at its address, or retires it
 //   a member has no machine                       removenode
 //   half of the voters are lost                   forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
@@ -63,9 +63,11 @@ export class Supervisor {
     for (const machine of reachable) {
       if (!serving.includes(machine)) return `${machine.name} does not serve`
       const { metadata, heartbeats, self } = fleet.partsOf(machine)
-      if (metadata.current().epoch !== epoch) return `${machine.name} stays at epoch ${metadata.current().epoch} of ${epoch}`
+      const own = metadata.current().epoch
+      if (own !== epoch) return `${machine.name} stays at epoch ${own} of ${epoch}`
       if (nodes.get(self)?.hostId !== machine.hostId) return `${machine.name} serves though it is not a member`
-      const down = reachable.find((other) => other !== machine && serving.includes(other) && !heartbeats.isAlive(fleet.partsOf(other).self))
+      const down = reachable.find((other) =>
+        other !== machine && serving.includes(other) && !heartbeats.isAlive(fleet.partsOf(other).self))
       if (down !== undefined) return `${machine.name} sees ${down.name} as down`
     }
     return null
@@ -119,7 +121,8 @@ export class Supervisor {
   noteSettled(): void {
     const { fleet: { snapshot }, model } = this.#world
     const { factor } = snapshot.replication("ks")
-    if (this.lostMembers.length > 0 || snapshot.ranges("ks").some(({ placement }) => placement.read.length < factor)) return
+    const isShort = snapshot.ranges("ks").some(({ placement }) => placement.read.length < factor)
+    if (isShort || this.lostMembers.length > 0) return
     model.redundancyRestored()
     this.#leastQuorum = Infinity
   }
@@ -160,7 +163,8 @@ export class Supervisor {
       this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#leastQuorum : Infinity)
     }
     const refusal = fleet.refusalOf(machine)
-    const reason = error instanceof JoinRefusedError ? error.message : refusal?.remedy === "replace" ? null : refusal?.reason
+    const reason = error instanceof JoinRefusedError ? error.message
+      : refusal?.remedy === "replace" ? null : refusal?.reason
     const isWaiting = reason?.includes("other nodes are down") === true && !this.isLastResort
     if (typeof reason === "string" && !isWaiting) this.#answerRefusal(machine)
     if (machine.isOn && machine.clock === null && this.#isDue(machine.name)) fleet.start(machine)
@@ -173,7 +177,7 @@ export class Supervisor {
     fleet.kill(machine)
     if (members.some(({ hostId, lost }) => hostId === machine.hostId && lost === undefined)) {
       const onStaleData = this.restored.delete(machine.hostId) ? "keep" : "replace"
-      if (machine.options.onStaleData !== onStaleData) world.note(`  ${machine.name} is refused: start it with on_stale_data ${onStaleData}`)
+      world.note(`  ${machine.name} is refused: start it with --on-stale-data ${onStaleData}`)
       if (onStaleData === "replace") this.loseData(machine)
       machine.options = { ...machine.options, onStaleData }
       return
@@ -226,7 +230,8 @@ export class Supervisor {
   }
 
   async #alter(machine: Machine, factors: Factors): Promise<void> {
-    const { outcome, error } = await this.#world.ask(machine, `ALTER KEYSPACE ks WITH replication = ${replicationText(factors)}`)
+    const text = `ALTER KEYSPACE ks WITH replication = ${replicationText(factors)}`
+    const { outcome, error } = await this.#world.ask(machine, text)
     const isRejected = /no replica|Unrecognized strategy option/.test(error)
     if (isRejected) this.#world.note(`  refused: ${error}`)
     if ((outcome === "done" || isRejected) && this.wantedFactors === factors) this.wantedFactors = null

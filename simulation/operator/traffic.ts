@@ -1,5 +1,5 @@
 // The clients of the operator workload. Statements go to any serving node at QUORUM, and each answer is checked against
-// the model. Most go to recent rows, so that old rows stay untouched for weeks, as their tombstones and Paxos state age.
+// the model. Most go to recent rows, so that old rows stay untouched while their tombstones and Paxos state age.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
@@ -21,6 +21,8 @@ export const SCHEMA: readonly string[] = [
 /** A batch writes the partitions k and k + BATCH_OFFSET. */
 export const BATCH_OFFSET = 100_000
 
+const TABLES = ["registers", "registers", "locks", "locks", "locks", "counters", "counters", "batches", "series"]
+const TTLS_MS = [HOUR_MS, 3 * DAY_MS, 20 * DAY_MS]
 const COUNTERS = 12
 const RECENT_ROWS = 3
 const LEAST_PAUSE_MS = 10
@@ -81,6 +83,13 @@ export class Traffic {
     await this.#launch((machine) => this.#on(machine, [row], () => this.#insert(machine, row)))
   }
 
+  /** A serial read repeats the row's last conditional update for replicas that lack it, however old that is. */
+  async readDeletedSerially(): Promise<void> {
+    const rows = this.#world.model.rowsOf("locks").filter(({ acknowledged }) => acknowledged === null)
+    await Promise.all(rows.map((row) =>
+      this.#launch((machine) => this.#on(machine, [row], () => this.read(machine, row, CONSISTENCY.serial)))))
+  }
+
   /** Reads the row through the machine and checks the answer. Resolves with whether there was one. */
   async read(machine: Machine, row: RowModel, consistency: Consistency): Promise<boolean> {
     const { outcome, rows } = await this.#world.ask(machine, `SELECT v FROM ks.${row.table} ${where(row)}`, consistency)
@@ -102,11 +111,11 @@ export class Traffic {
   #step(machine: Machine): Promise<void> {
     const { model } = this.#world
     const random = this.#random
-    const table = pick(random, ["registers", "registers", "locks", "locks", "locks", "counters", "counters", "batches", "series"])
+    const table = machine === this.favorite && oneIn(random, 2) ? "counters" : pick(random, TABLES)
     if (table === "counters") return this.#increment(machine, model.row(table, random.below(COUNTERS)))
     if (table === "series") {
       const point = model.row(table, random.below(4), model.nextValue())
-      return this.#on(machine, [point], () => this.#insert(machine, point, pick(random, [HOUR_MS, 3 * DAY_MS, 20 * DAY_MS])))
+      return this.#on(machine, [point], () => this.#insert(machine, point, pick(random, TTLS_MS)))
     }
     const row = this.#chooseRow(table)
     if (table === "batches") {
@@ -166,12 +175,14 @@ export class Traffic {
   async #lock(machine: Machine, row: RowModel): Promise<void> {
     const world = this.#world
     const held = row.acknowledged
-    const kind = pick(this.#random, held === null ? ["take", "take", "take", "read"] : ["take", "swap", "free", "delete", "delete", "read"])
+    const kinds = held === null ? ["take", "take", "take"] : ["take", "swap", "free", "delete", "delete"]
+    const kind = pick(this.#random, [...kinds, "read"])
     if (kind === "read") return void (await this.read(machine, row, CONSISTENCY.serial))
     if (kind === "delete") return void (await this.#write(machine, [row], { value: null }, this.#deletion(row)))
     const value = kind === "free" ? null : world.model.nextValue()
     const text = value === null ? `DELETE FROM ks.locks ${where(row)} IF v = ${held}`
-      : kind === "swap" ? `UPDATE ks.locks SET v = ${value} ${where(row)} IF v = ${held}` : `${insertion(row, value)} IF NOT EXISTS`
+      : kind === "swap" ? `UPDATE ks.locks SET v = ${value} ${where(row)} IF v = ${held}`
+      : `${insertion(row, value)} IF NOT EXISTS`
     const ended = row.begin({ value, isConditional: true }, world.nowMs)
     const { outcome, rows: [answer = []], error } = await world.ask(machine, text)
     if (outcome === "invalid") return world.fail(`${error} for ${text}`)

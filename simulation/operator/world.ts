@@ -1,6 +1,8 @@
 // What all parts of one run share: the machines, the model, the clock, and the record of what happened.
-import { CONSISTENCY, type Consistency, InvalidRequestError, OverloadedError, RequestError, SyntaxError, UnavailableError } from "../../cql/errors.ts"
-import { consistencyName } from "../../cql/errors.ts"
+import {
+  CONSISTENCY, type Consistency, InvalidRequestError, OverloadedError, RequestError, SyntaxError, UnavailableError,
+  consistencyName,
+} from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Placement } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -57,11 +59,12 @@ export class World {
   /** Each node's view of the cluster, for a failure message. */
   describeNodes(): string {
     return this.fleet.machines.map((machine) => {
-      if (!this.fleet.cluster.isRunning(machine.id)) return `\n  ${machine.name}: ${machine.clock === null ? "down" : "starting"}`
+      const { id, name, clock } = machine
+      if (!this.fleet.cluster.isRunning(id)) return `\n  ${name}: ${clock === null ? "down" : "starting"}`
       const { self, metadata, heartbeats } = this.fleet.partsOf(machine)
       const members = metadata.state().nodes.map(({ node, state, lost }) =>
-        `${node}${state === "normal" ? "" : ` ${state}`}${lost === undefined ? "" : " lost"}${heartbeats.isAlive(node) ? "" : " down"}`)
-      return `\n  ${machine.name}: number ${self}, epoch ${metadata.current().epoch}, leader ${metadata.leader}, `
+        `${node} ${lost === undefined ? state : "lost"}${heartbeats.isAlive(node) ? "" : " (down)"}`)
+      return `\n  ${name}: number ${self}, epoch ${metadata.current().epoch}, leader ${metadata.leader}, `
         + `voters ${metadata.voters.join(" ")}, members ${members.join(", ")}`
     }).join("")
   }
@@ -74,7 +77,8 @@ export class World {
   /** Fails the run unless the model allows the value. `reader` says who read it. */
   expectValue(row: RowModel, value: Value, reader: string): void {
     if (row.allows(value, this.nowMs, this.model.clockErrorMs)) return
-    const symptom = value !== null && row.acknowledged === null ? "a deleted row is back" : "an acknowledged write is lost"
+    const isBack = value !== null && row.acknowledged === null
+    const symptom = isBack ? "a deleted row is back" : "an acknowledged write is lost"
     const place = `ks.${row.table} k=${row.k} c=${row.c}`
     this.fail(`${symptom}: ${reader} finds ${value ?? "nothing"} in ${place}; ${row.describe(timeText)}`)
   }
