@@ -75,10 +75,11 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   const { world, world: { fleet }, random, traffic } = operator
   const machine = chooseMachine(operator)
   if (machine === null || traffic.favorite !== null) return false
+  await traffic.incrementAll(machine)
   const { hub } = fleet.cluster.simulation
   const others = fleet.machines.filter((other) => other !== machine)
   const targets = [...new Set([pick(random, others), pick(random, others)])]
-  const delayMs = pick(random, [300, 1500, 3000, 3000])
+  const delayMs = pick(random, [300, 1500, 3000, 6000, 6000])
   world.note(`delay messages from ${machine.name} to ${targets.map(({ name }) => name).join(", ")} by ${delayMs} ms`)
   const conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
   for (const { id } of targets) hub.setConditions(machine.id, id, conditions)

@@ -27,6 +27,7 @@ interface Version extends Write {
 
 /** Expiry is stored in whole seconds. */
 const TTL_ROUNDING_MS = 2000
+const GC_GRACE_MS = 864_000_000
 
 export class RowModel {
   readonly table: string
@@ -113,7 +114,7 @@ export class Model {
   clockErrorMs = 0
   /** Tables that were created during the run: whether each must exist, must not, or may. */
   readonly extraTables = new Map<string, "present" | "absent" | "unknown">()
-  /** Batches of unknown outcome, by their first row, whose batch log may have been on a lost disk. */
+  /** Batches of unknown outcome, by their first row, whose batch log may have been lost or have expired. */
   readonly unloggedBatches = new Set<RowModel>()
   readonly #tables = new Map<string, Map<string, RowModel>>()
   #lastValue = 0
@@ -146,6 +147,13 @@ export class Model {
       if (row.table === "batches" && row.isInDoubt) this.unloggedBatches.add(row)
       if (!isReplica(row)) continue
       if (row.lostCopies.add(hostId).size >= quorum) row.exemption ??= "a quorum of its disks was lost"
+    }
+  }
+
+  /** Some replica cannot be written now. The batch log keeps what it lacks for gc_grace_seconds, and no longer. */
+  expireBatches(nowMs: number): void {
+    for (const row of this.rowsOf("batches")) {
+      if (row.isInDoubt && nowMs - row.lastWrittenMs >= GC_GRACE_MS) this.unloggedBatches.add(row)
     }
   }
 

@@ -135,6 +135,7 @@ export class Operator {
       await this.traffic.stop()
       await this.supervisor.quiet()
       world.fleet.cluster.simulation.scheduler.jump(Math.min(leftMs, LONGEST_JUMP_MS) * 1000)
+      if (this.#faults.length > 0) world.model.expireBatches(world.nowMs)
       await this.wait(AWAKE_MS)
       if (ms >= DAY_MS && oneIn(random, leftMs <= LONGEST_JUMP_MS ? 1 : 8)) await this.compact()
     }

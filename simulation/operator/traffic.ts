@@ -83,6 +83,12 @@ export class Traffic {
     await this.#launch((machine) => this.#on(machine, [row], () => this.#insert(machine, row)))
   }
 
+  /** Adds to every counter once. REQUIRES: the machine is serving. */
+  async incrementAll(machine: Machine): Promise<void> {
+    const rows = Array.from({ length: COUNTERS }, (_, k) => this.#world.model.row("counters", k))
+    await Promise.all(rows.map((row) => this.#increment(machine, row)))
+  }
+
   /** A serial read repeats the row's last conditional update for replicas that lack it, however old that is. */
   async readDeletedSerially(): Promise<void> {
     const rows = this.#world.model.rowsOf("locks").filter(({ acknowledged }) => acknowledged === null)
@@ -167,7 +173,8 @@ export class Traffic {
   }
 
   async #increment(machine: Machine, row: RowModel): Promise<void> {
-    const value = 1 + this.#random.below(9)
+    // Over a slow link many have an unknown outcome. They are small, so that they cannot make up for a lost one.
+    const value = this.favorite === null ? 1000 * (1 + this.#random.below(9)) : 1
     await this.#write(machine, [row], { value }, `UPDATE ks.counters SET v = v + ${value} ${where(row)}`)
   }
 
