@@ -1,23 +1,44 @@
 // `npm run test:planted [-- NAME...]`: plants each flaw of views in turn, and prints the first test that goes red.
+// Then the same for the operator's faults, with the first of 500 seeds of the operator workload that fails.
 import { spawnSync } from "node:child_process"
 import { readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
+import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import { VIEW_FLAWS } from "./view-flaws.ts"
 
 interface Report {
   readonly testResults: readonly { readonly assertionResults: readonly { readonly status: string; readonly title: string }[] }[]
 }
 
-const names = process.argv.length > 2 ? process.argv.slice(2) : VIEW_FLAWS.map(({ name }) => name)
+const ROOT = resolve(import.meta.dirname, "../..")
+const names = process.argv.length > 2 ? process.argv.slice(2) : [...VIEW_FLAWS, ...OPERATOR_BUGS].map(({ name }) => name)
 for (const name of names) {
+  const bug = OPERATOR_BUGS.find((each) => each.name === name)
+  if (bug === undefined) catchByTest(name)
+  else catchBySeed(name, bug.symptom)
+}
+
+function catchBySeed(name: string, symptom: RegExp): void {
+  const planting = ["--import", "./cluster-tests/planted/plant.ts"]
+  const words = ["node/launch.mjs", "simulate", "--workload", "operator", "--seeds", "500"]
+  const { stdout, stderr } = spawnSync(process.execPath, [...planting, ...words], {
+    cwd: ROOT, env: { ...process.env, PLANTED_BUG: name }, timeout: 1_800_000, encoding: "utf8",
+  })
+  const [, seed, message = ""] = /^(seed \d+), .*FAILED.*\n.*\n(.*)/m.exec(stdout) ?? []
+  const isCaught = symptom.test(message)
+  console.log(`${name}: ${isCaught ? "caught by" : "NOT CAUGHT by"} ${seed ?? "any seed"}: ${message}${stderr}`)
+  if (!isCaught) process.exitCode = 1
+}
+
+function catchByTest(name: string): void {
   const flaw = VIEW_FLAWS.find((each) => each.name === name)
   if (flaw === undefined) throw new Error(`there is no flaw ${name}`)
   const [file, pattern = "."] = flaw.test
   const report = join(tmpdir(), `belvedere-planted-${process.pid}.json`)
   const words = ["run", file, "-t", pattern, "--config", "vitest.planted.config.ts", "--reporter", "json", "--outputFile", report]
   spawnSync(process.execPath, ["node_modules/vitest/vitest.mjs", ...words], {
-    cwd: resolve(import.meta.dirname, "../.."), env: { ...process.env, PLANTED_BUG: name }, timeout: 600_000,
+    cwd: ROOT, env: { ...process.env, PLANTED_BUG: name }, timeout: 600_000,
   })
   // A file that does not load has no test that failed, and catches nothing.
   const tests = (JSON.parse(readFileSync(report, "utf8")) as Report).testResults.flatMap(({ assertionResults }) => assertionResults)

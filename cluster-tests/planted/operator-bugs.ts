@@ -1,17 +1,16 @@
-// Faults that only a sequence of operations brings out, each with the first seed of the operator workload that finds
-// it. The seeds shift whenever nodes send other messages; the test starts at that seed and allows 500.
+// Faults that only a sequence of operations brings out, each with what the operator workload says when it finds it.
 import type { PlantedBug } from "./planted-bug.ts"
 
 const LOST = /an acknowledged write is lost|a deleted row is back/
 
-export const OPERATOR_BUGS: readonly (PlantedBug & { readonly seed: number; readonly symptom: RegExp })[] = [
+export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })[] = [
   {
-    name: "too-few-sources", seed: 1, symptom: LOST, file: "coordinator/moves/copy-sources.ts",
+    name: "too-few-sources", symptom: LOST, file: "coordinator/moves/copy-sources.ts",
     right: "readReplication(snapshot, keyspace), ordered), going)",
     wrong: "{ dataCenters: new Map(), factor: read.length }, ordered), going)",
   },
   {
-    name: "fresh-paxos-lifetime", seed: 1, symptom: /a deleted row is back.*ks\.locks/,
+    name: "fresh-paxos-lifetime", symptom: /a deleted row is back.*ks\.locks/,
     file: "coordinator/paxos/paxos-table.ts",
     right: "this.#set(columns[0], updateExpiresAt,", wrong: "this.#set(columns[0], this.#expirySeconds,",
     more: [
@@ -26,32 +25,32 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly seed: number; read
     ],
   },
   {
-    name: "future-ballot-spreads", seed: 1, symptom: /a deleted row is back.*ks\.locks/,
+    name: "future-ballot-spreads", symptom: /a deleted row is back.*ks\.locks/,
     file: "coordinator/paxos/ballots.ts",
     right: "Math.max(this.#timestamps.nextMicros(),",
     wrong: "Math.max(this.#lastMicros + 1, this.#timestamps.nextMicros(),",
   },
   {
-    name: "diverged-logs-admitted", seed: 1, symptom: /different schemas|never written to it/,
+    name: "diverged-logs-admitted", symptom: /different schemas|never written to it/,
     file: "node/metadata/history.ts", right: "if (epoch > history.epoch) return false", wrong: "return false",
   },
   {
-    name: "old-copy-checked-once", seed: 1, symptom: LOST, file: "node/members/peer-checks.ts",
+    name: "old-copy-checked-once", symptom: LOST, file: "node/members/peer-checks.ts",
     right: "const verdict = this.#options.judge.judge(hello)",
     wrong: 'const found = this.#options.judge.judge(hello), verdict = found?.why === "old" ? null : found',
     more: [{ file: "node/stale-data.ts", right: "void this.#askMissing()", wrong: "" }],
   },
   {
-    name: "counter-led-by-former-owner", seed: 1, symptom: /is lost.*ks\.counters/,
+    name: "counter-led-by-former-owner", symptom: /is lost.*ks\.counters/,
     file: "coordinator/counters/counter-leader.ts",
     right: "placement === LOCAL_PLACEMENT || placement.read.includes(this.#self)", wrong: "true",
   },
   {
-    name: "no-replica-left", seed: 1, symptom: LOST, file: "coordinator/cluster/stranded-data.ts",
+    name: "no-replica-left", symptom: LOST, file: "coordinator/cluster/stranded-data.ts",
     right: "willOwn(node) && factorOf(replication, node.dataCenter) > 0", wrong: "willOwn(node)",
   },
   {
-    name: "full-disk-counts-as-present", seed: 1, symptom: /a deleted row is back/,
+    name: "full-disk-counts-as-present", symptom: /a deleted row is back/,
     file: "node/members/store-health.ts", right: "this.#refusedAt = { ...position }", wrong: "",
   },
 ]

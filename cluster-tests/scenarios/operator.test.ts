@@ -15,10 +15,10 @@ test("30 seeds of the operator workload", async () => {
 })
 
 test("a failure lists the operations, and the command that is printed replays it event for event", async () => {
-  const { code, output } = await belvedere("simulate --workload operator --seeds 500", "no-replica-left")
+  const { code, output } = await belvedere("simulate --workload operator --seeds 500", "future-ballot-spreads")
   expect(code, output).toBe(1)
-  expect(output).toMatch(/operations:\n[^]*ALTER KEYSPACE/)
-  const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!, "no-replica-left")
+  expect(output).toMatch(/operations:\n[^]*set the clock of node/)
+  const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!, "future-ballot-spreads")
   expect(again.output).toContain("FAILED")
   expect(output.endsWith(again.output), again.output).toBe(true)
 })

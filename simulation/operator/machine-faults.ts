@@ -77,9 +77,12 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   if (machine === null || traffic.favorite !== null) return false
   await traffic.incrementAll(machine)
   const { hub } = fleet.cluster.simulation
-  const others = fleet.machines.filter((other) => other !== machine)
+  // A slow link to the metadata leader also slows a range movement down, and then no message outlives a step of it.
+  const leader = oneIn(random, 4) ? undefined : fleet.snapshot.nodes.get(fleet.metadata.leader)?.listenAddress
+  const others = fleet.machines.filter((other) => other !== machine && other.address !== leader)
+  if (others.length === 0) return false
   const targets = [...new Set([pick(random, others), pick(random, others)])]
-  const delayMs = pick(random, [300, 1500, 3000, 6000, 6000])
+  const delayMs = pick(random, [300, 1500, 3000, 3000])
   world.note(`delay messages from ${machine.name} to ${targets.map(({ name }) => name).join(", ")} by ${delayMs} ms`)
   const conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
   for (const { id } of targets) hub.setConditions(machine.id, id, conditions)

@@ -34,9 +34,13 @@ export interface Plan {
 
 export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions = {}): Plan {
   const random = new SimulatedRandom(`operator plan ${seed}`)
-  const nodes = range === undefined
-    ? pick(random, [3, 3, 3, 4, 4, 5]) : range[0] + random.below(range[1] - range[0] + 1)
+  const usual = pick(random, [3, 3, 3, 4, 4, 5])
   const kinds = shuffled(random, OPERATION_KINDS).slice(0, 2 + random.below(4))
+  // A slow link matters most while ranges move, and to coordinators that are not replicas.
+  const isSlow = kinds.includes("slow-link")
+  if (isSlow && !kinds.includes("move")) kinds.push("move")
+  const [least, most] = range ?? (isSlow ? [4, 5] : [usual, usual])
+  const nodes = least + random.below(most - least + 1)
   const count = 4 + random.below(4)
   return {
     seed, nodes, kinds, operations: operations ?? count,
