@@ -10,11 +10,11 @@ import { JOBS, operate, run, untilMembers } from "./members.ts"
 
 const DAY = 86_400
 const KEYS = Array.from({ length: 12 }, (_, k) => k)
-const { all, quorum, serial } = CONSISTENCY
+const { all, one, quorum, serial } = CONSISTENCY
 
-async function start(factor: number, graceSeconds = 10 * DAY): Promise<SimulatedCluster> {
+async function start(factor: number, graceSeconds = 10 * DAY, nodes = 3): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    seed: 1, nodes, simulation: JOBS, warned: () => undefined, onError: () => undefined,
     configure: () => ({ tokensPerNode: 4 }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
@@ -59,6 +59,44 @@ function failCommits(cluster: SimulatedCluster, nodes: readonly number[], table 
     })
   })
   return () => spies.forEach((spy) => spy.mockRestore())
+}
+
+/** The keys for which `INSERT ... IF NOT EXISTS` is applied. `values` has the columns of the table behind the key. */
+async function insertAll(
+  cluster: SimulatedCluster, node: number, level: Consistency, into = "t (k, v)", values = "1",
+): Promise<number[]> {
+  const applied: number[] = []
+  for (const k of KEYS) {
+    const [answer] = await run(cluster, node, `INSERT INTO ks.${into} VALUES (${k}, ${values}) IF NOT EXISTS`, level)
+    if (answer === "1") applied.push(k)
+  }
+  return applied
+}
+
+async function kill(cluster: SimulatedCluster, ...nodes: number[]): Promise<void> {
+  for (const node of nodes) cluster.kill(node)
+  await cluster.sleep(8000)
+}
+
+/** Node 3 alone gets the commits of `insert`. It then loses ranges, cleans up, and gains them again. */
+async function commitAndRegain(
+  cluster: SimulatedCluster, table: string, insert: () => Promise<number[]>,
+): Promise<void> {
+  const alter = (factor: number): Promise<string[]> => run(
+    cluster, 1, `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
+  )
+  await cluster.sleep(20_000)
+  const restore = failCommits(cluster, [1, 2], table)
+  expect(await insert()).toEqual(KEYS)
+  await cluster.sleep(3000)
+  await kill(cluster, 3)
+  restore()
+  await alter(2)
+  await cluster.sleep(10_000)
+  await cluster.restart(3)
+  await untilMembers(cluster, 3)
+  await alter(3)
+  await untilMembers(cluster, 3)
 }
 
 test.each([
@@ -227,4 +265,65 @@ test("a coordinator whose clock is behind by more than the lifetime of Paxos sta
   const insert = run(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (0, 3) IF NOT EXISTS")
   await expect(insert).rejects.toMatchObject({ writeType: "CAS" })
   expect(await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS")).toEqual(["1"])
+})
+
+test("a node that regains a range has the rows of its commits when these are too old to be sent again", async () => {
+  const cluster = await start(3, 600)
+  await commitAndRegain(cluster, "t", () => insertAll(cluster, 3, one))
+  await pass(cluster, 700)
+  expect(await insertAll(cluster, 3, quorum)).toEqual([])
+})
+
+test("a node that regains a range has the rows of its commits when later commits follow", async () => {
+  const cluster = await start(3)
+  await run(cluster, 1, "CREATE TABLE ks.w (k int, c int, PRIMARY KEY (k, c))")
+  await commitAndRegain(cluster, "w", () => insertAll(cluster, 3, one, "w (k, c)", "1"))
+  await kill(cluster, 2)
+  expect(await insertAll(cluster, 3, quorum, "w (k, c)", "2")).toEqual(KEYS)
+  await cluster.restart(2)
+  await cluster.sleep(2000)
+  await kill(cluster, 1)
+  expect(await insertAll(cluster, 3, quorum, "w (k, c)", "1")).toEqual([])
+})
+
+test("a decided value is kept when two of five replicas are removed", async () => {
+  const cluster = await start(5, 10 * DAY, 5)
+  await cluster.sleep(20_000)
+  await kill(cluster, 1, 2)
+  const restore = failCommits(cluster, [3])
+  expect(await insertAll(cluster, 4, one)).toEqual(KEYS)
+  await cluster.sleep(3000)
+  restore()
+  for (const node of [1, 2]) await cluster.restart(node)
+  await cluster.sleep(3000)
+  for (const [node, left] of [[4, 4], [5, 3]] as const) {
+    await kill(cluster, node)
+    await operate(cluster, 1, "removenode", { host: `10.0.0.${node}` })
+    await untilMembers(cluster, left)
+  }
+  expect(await insertAll(cluster, 1, quorum)).toEqual([])
+})
+
+test("with factor 3, two nodes decide conditional updates and a single node is unavailable", async () => {
+  const pair = await start(3, 10 * DAY, 2)
+  expect([await insertAll(pair, 1, quorum), await insertAll(pair, 2, quorum)]).toEqual([KEYS, []])
+  await expect(insertAll(await start(3, 10 * DAY, 1), 1, one)).rejects.toThrow("Cannot achieve consistency level")
+})
+
+test("an old commit reaches a replica that missed it although its rows fill several pages", async () => {
+  const cluster = await start(3)
+  const columns = "k int, c int, v int, pad text, PRIMARY KEY (k, c)"
+  await run(cluster, 1, `CREATE TABLE ks.w (${columns}) WITH gc_grace_seconds = 0`)
+  const pad = "x".repeat(1 << 20)
+  for (const c of KEYS) await run(cluster, 1, `INSERT INTO ks.w (k, c, v, pad) VALUES (0, ${c}, 0, '${pad}')`, all)
+  const restore = failCommits(cluster, [2, 3], "w")
+  const updates = KEYS.map((c) => `UPDATE ks.w SET v = 1 WHERE k = 0 AND c = ${c}${c === 0 ? " IF v = 0" : ""};`)
+  await run(cluster, 1, `BEGIN BATCH ${updates.join(" ")} APPLY BATCH`, one)
+  await cluster.sleep(2000)
+  restore()
+  await pass(cluster, 2000)
+  await kill(cluster, 3)
+  await run(cluster, 2, "SELECT k FROM ks.w WHERE k = 0 AND c = 99", serial)
+  await kill(cluster, 1)
+  expect(await run(cluster, 2, "SELECT v FROM ks.w WHERE k = 0", one)).toEqual(KEYS.map(() => "1"))
 })

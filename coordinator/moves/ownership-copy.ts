@@ -9,7 +9,7 @@ import { paxosTable } from "../paxos/paxos-table.ts"
 import type { Checkpoint } from "./checkpoint.ts"
 import type { Sources } from "./copy-sources.ts"
 import { PageRetries } from "./page-retries.ts"
-import { copyProposals } from "./paxos-copy.ts"
+import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
 import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
@@ -27,6 +27,7 @@ export interface OwnershipCopyPlan {
 }
 
 export interface OwnershipCopyDeps extends CopierDeps {
+  readonly self: NodeId
   readonly metadata: ClusterMetadata
 }
 
@@ -82,12 +83,15 @@ export class OwnershipCopy {
     const retries = new PageRetries(paxosTable(schema), range)
     for (; isWanted(); await this.#deps.clock.sleep(RETRY_MS)) {
       const sources = (await this.#sources(keyspace, range, false)) ?? []
+      let asked = sources
       try {
         for (const source of sources) await copyProposals(this.#deps, schema, keyspace, range, source)
+        asked = [this.#deps.self]
+        if (isWanted()) await reapplyCommits(this.#deps, schema, keyspace, range, this.#deps.self)
         return
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
-        retries.failed(error, sources.map((node) => nodes.get(node)?.listenAddress ?? ""))
+        retries.failed(error, asked.map((node) => nodes.get(node)?.listenAddress ?? ""))
       }
     }
   }

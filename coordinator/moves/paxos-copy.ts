@@ -9,17 +9,36 @@ import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Schema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { LatestProposals, paxosTable } from "../paxos/paxos-table.ts"
+import { CommittedUpdates, LatestProposals, type PaxosPage, paxosTable } from "../paxos/paxos-table.ts"
 import type { CopierDeps } from "./table-copy.ts"
 
 const ROWS_PER_PAGE = 200
 
 /** Rejects with the RequestError of a source, or with what the disk says. The caller makes it durable. */
-export async function copyProposals(deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, source: NodeId): Promise<void> {
+export function copyProposals(
+  deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, source: NodeId,
+): Promise<void> {
+  return applyPages(deps, schema, range, source, (nowSeconds) => new LatestProposals(schema, keyspace, nowSeconds))
+}
+
+/**
+ * Cleanup removes the rows of a range, but not its records in system.paxos. A node that gains the range again would
+ * claim commits whose rows it lacks, and that its sources may only have accepted, so it applies these again. Rejects as
+ * `copyProposals` does.
+ */
+export function reapplyCommits(
+  deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, self: NodeId,
+): Promise<void> {
+  return applyPages(deps, schema, range, self, (nowSeconds) => new CommittedUpdates(schema, keyspace, nowSeconds))
+}
+
+async function applyPages(
+  deps: CopierDeps, schema: Schema, range: TokenRange, source: NodeId, newPage: (nowSeconds: number) => PaxosPage,
+): Promise<void> {
   let after: ReadCommand["after"] = null
   for (let limit = ROWS_PER_PAGE; ; ) {
     const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
-    const page: LatestProposals = new LatestProposals(schema, keyspace, nowSeconds)
+    const page = newPage(nowSeconds)
     const command: ReadCommand = {
       table: paxosTable(schema), nowSeconds, target: { kind: "range", range }, slices: null, reversed: false,
       limit, perPartitionLimit: NO_LIMIT, after, isBulk: true,

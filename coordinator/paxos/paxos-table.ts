@@ -9,6 +9,7 @@
 // An update expires by when it was first proposed, not by when its cell is written (lifetimes.ts). Its ballot may live
 // longer, and still voids whatever was accepted before. It is then read as a proposal that changes nothing.
 import { MutationWriter } from "../../data/mutation.ts"
+import { tablesOf } from "../../data/mutation-updates.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
 import { ByteReader, ByteWriter, copyOf, readInt32, readUint32 } from "../../data/bytes.ts"
 import { FlatRow } from "../../data/flat-row.ts"
@@ -147,23 +148,20 @@ function expiredCommit({ ballot, epoch }: Proposal, key: Buffer): Proposal {
   return { ballot, epoch, update: Buffer.from(writer.end()), lineage: [ballot.micros] }
 }
 
-/**
- * A page of another node's system.paxos, as mutations that make this node accept the latest proposal of each partition of a keyspace.
- * A commit becomes a mere acceptance: to know of a commit says that one has its rows. The next round finishes it if need be.
- */
-export class LatestProposals implements RowSink {
+/** A page of system.paxos, as at most one mutation for each partition of a keyspace's tables. */
+export abstract class PaxosPage implements RowSink {
   readonly mutations: Buffer[] = []
   live = 0
   last: ReadCommand["after"] = null
-  readonly #paxos: TableSchema
+  protected readonly paxos: TableSchema
   readonly #tables: ReadonlyMap<string, TableSchema>
-  readonly #nowSeconds: number
+  protected readonly nowSeconds: number
 
   constructor(schema: Schema, keyspace: string, nowSeconds: number) {
     const tables = [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].filter(({ kind }) => kind === "table")
-    this.#paxos = paxosTable(schema)
+    this.paxos = paxosTable(schema)
     this.#tables = new Map(tables.map((table) => [clusteringOf(table).toString("hex"), table]))
-    this.#nowSeconds = nowSeconds
+    this.nowSeconds = nowSeconds
   }
   partition({ high, low }: Token, key: Uint8Array): void {
     this.last = { token: { high, low }, key: Buffer.from(key), clustering: null }
@@ -178,16 +176,37 @@ export class LatestProposals implements RowSink {
     const table = this.#tables.get(clustering.toString("hex"))
     if (table === undefined) return true
     const key = Buffer.from(this.last.key)
-    const sink = new StateSink(this.#paxos, table, key, this.#nowSeconds, 0)
+    const sink = new StateSink(this.paxos, table, key, this.nowSeconds, 0)
     sink.row(bytes, from)
+    const mutation = this.mutationOf(sink.state, table, key)
+    if (mutation !== null) this.mutations.push(mutation)
+    return true
+  }
+
+  protected abstract mutationOf(state: AcceptorState, table: TableSchema, key: Buffer): Buffer | null
+}
+
+/**
+ * Another node's page, as mutations that make this node accept the latest proposals. A commit becomes a mere
+ * acceptance: to know of a commit says that one has its rows. The next round finishes it if need be.
+ */
+export class LatestProposals extends PaxosPage {
+  protected mutationOf({ accepted, committed }: AcceptorState, table: TableSchema, key: Buffer): Buffer | null {
     // A commit has removed all proposals up to it.
-    const { accepted, committed } = sink.state
     const latest = accepted ?? committed
-    if (latest === null) return true
+    if (latest === null) return null
     // Finishing an acceptance writes its update again, which for a commit is allowed only within the grace period.
     const expirySeconds = (latest === committed ? replayExpirySeconds : updateExpirySeconds)(table, latest)
-    this.mutations.push(acceptMutation(this.#paxos, table, key, latest, this.#nowSeconds, expirySeconds))
-    return true
+    return acceptMutation(this.paxos, table, key, latest, this.nowSeconds, expirySeconds)
+  }
+}
+
+/** This node's own page, as the updates of its commits that may still be written again. */
+export class CommittedUpdates extends PaxosPage {
+  protected mutationOf({ committed }: AcceptorState, table: TableSchema): Buffer | null {
+    if (committed === null || committed.epoch < table.descriptor.truncationEpoch) return null
+    if (this.nowSeconds >= replayExpirySeconds(table, committed)) return null
+    return tablesOf(committed.update).length === 0 ? null : committed.update
   }
 }
 

@@ -10,6 +10,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { PagedRead } from "../reads/paged-read.ts"
 
 /** See NodeCoordinator.reconcile. */
 export interface Reconciler {
@@ -53,7 +54,10 @@ export async function repairRowsOf(
     target: { kind: "partition", token: tokenOf(key), key }, slices: readsFirstRow ? null : slices, reversed: false,
     limit: readsFirstRow ? 1 : NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
   }
-  await reconciler.reconcile(command, replicas, DISCARD)
+  const pages = new PagedRead(command, DISCARD)
+  for (let page: ReadCommand | null = command; page !== null; page = pages.next()) {
+    await reconciler.reconcile(page, replicas, pages)
+  }
 }
 
 function deadPart(row: Row, nowSeconds: number): Row | null {

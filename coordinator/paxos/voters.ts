@@ -31,7 +31,9 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
   // While the range moves a majority of both is needed: new owners learn by their copy only what was decided before it began.
   const nodes = placement.write.filter((node) => view.counts(node, serial))
   const contacts = nodes.filter((node) => view.isAlive(node))
-  const required = Math.max(majorityAmong(placement.read, nodes), majorityAmong(placement.next, nodes))
+  // With fewer owners than the factor, a majority of them may miss what was decided before the others were removed.
+  const quorum = view.requiredForRead(attempt.table.keyspace, quorumOf(serial))
+  const required = Math.max(majorityAmong(placement.read, nodes, quorum), majorityAmong(placement.next, nodes))
   if (contacts.length < required || nodes.length === 0) throw new UnavailableError(serial, required, contacts.length)
   return { contacts, required }
 }
@@ -61,8 +63,11 @@ export function ownedSince(view: ClusterView, attempt: Voting): number {
   return placementOf(view, attempt).since
 }
 
-/** So many of `nodes` have a majority of `owners` among them, whichever they are. */
-function majorityAmong(owners: readonly number[], nodes: readonly number[]): number {
+/**
+ * So many of `nodes` have a majority of `owners` among them, whichever they are; and `atLeast` owners, or all if there
+ * are fewer.
+ */
+function majorityAmong(owners: readonly number[], nodes: readonly number[], atLeast = 0): number {
   const voting = owners.filter((node) => nodes.includes(node)).length
-  return (voting >>> 1) + 1 + nodes.length - voting
+  return Math.max((voting >>> 1) + 1, Math.min(voting, atLeast)) + nodes.length - voting
 }
