@@ -60,6 +60,20 @@ async function mark(cluster: SimulatedCluster, from: number, to: number): Promis
   for (let k = from; k < to; k++) await run(cluster, 1, `INSERT INTO ks.t (k, v, pad) VALUES (${k}, ${k}, '<${k}>')`)
 }
 
+/** Deletes all rows of ks.t, and purges the tombstones on the nodes. */
+async function deleteAndPurge(cluster: SimulatedCluster, nodes: readonly number[]): Promise<void> {
+  for (let k = 0; k < ROWS; k++) await run(cluster, 1, `DELETE FROM ks.t WHERE k = ${k}`, CONSISTENCY.all)
+  for (const days of [6, 6]) {
+    cluster.simulation.scheduler.jump(days * 86_400e6)
+    await cluster.sleep(20_000)
+  }
+  for (const node of nodes) await operate(cluster, node, "repair", { keyspace: "ks" })
+  await cluster.sleep(5000)
+  for (const node of nodes) {
+    for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+  }
+}
+
 type Step = (cluster: SimulatedCluster) => Promise<unknown>
 
 const MOVEMENTS: readonly (readonly [string, Step, Step])[] = [
@@ -218,10 +232,12 @@ test.each(["t", "paxos"])("a stream of %s that makes no progress shows its reaso
       ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" }))
       : read(command, sink)))
   await alter(cluster, 2)
-  await cluster.simulation.run(() => cluster.node(2).parts.mover.failures.size > 0, { maxMs: 60_000 })
+  // A node that gains a range also reads its own Paxos state.
+  const failing = name === "paxos" ? [1, 2] : [1]
+  await cluster.simulation.run(() => cluster.node(2).parts.mover.failures.size === failing.length, { maxMs: 60_000 })
   const reason = `Streaming \\w+\\.${name} range .* from 10\\.0\\.0\\.2 made no progress`
-  expect(await operate(cluster, 2, "moveprogress"))
-    .toMatchObject({ failures: [expect.stringMatching(`^10.0.0.1: Streaming failed: ${reason}`)] })
+  const failures = failing.map((node) => expect.stringMatching(`^10.0.0.${node}: Streaming failed: ${reason}`))
+  expect(await operate(cluster, 2, "moveprogress")).toMatchObject({ failures })
   damaged.mockRestore()
   await untilMembers(cluster, 2)
   vi.spyOn(store, "read").mockImplementation((command, sink) =>
@@ -251,6 +267,44 @@ test("nodes join after an abort although another one cannot clean up", async () 
   expect(await rowsOf(cluster, 4, "t")).toEqual(firstRows(ROWS))
 })
 
+test("a node that was down when its nodetool join was aborted cleans up before another node joins", async () => {
+  const cluster = await start(4, 2, (node) => ({ joinRing: node !== 4 }))
+  const release = hold(cluster)
+  await operate(cluster, 4, "join")
+  await cluster.simulation.run(() => cluster.state.move?.done.includes(4) === true, { maxMs: 30_000 })
+  await kill(cluster, 4)
+  await operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.4" })
+  release()
+  const joining = cluster.startNode(5)
+  await cluster.sleep(30_000)
+  await cluster.restart(4)
+  await cluster.wait(joining)
+  await untilMembers(cluster, 5)
+  await deleteAndPurge(cluster, [1, 2, 3, 5])
+  await operate(cluster, 4, "join")
+  await untilMembers(cluster, 5)
+  expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual([])
+})
+
+test("beside an older release, a node does not join during a cleanup", async () => {
+  const cluster = await start(3, 1)
+  const release = hold(cluster)
+  await alter(cluster, 2)
+  const stuck = vi.spyOn(cluster.node(3).store.operations!, "cleanUp")
+    .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskFullError" }))
+  await operate(cluster, 1, "abortmovement")
+  release()
+  for (const { metadata } of cluster.running) {
+    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
+  }
+  const joining = cluster.startNode(4)
+  await cluster.sleep(5000)
+  expect(cluster.state.nodes).toHaveLength(3)
+  stuck.mockRestore()
+  await cluster.wait(joining)
+  await untilMembers(cluster, 4)
+})
+
 test("a rebuild needs a source in every quorum, and can be stopped while it waits for one", async () => {
   const cluster = await start(3, 3)
   await kill(cluster, 3)
@@ -262,6 +316,33 @@ test("a rebuild needs a source in every quorum, and can be stopped while it wait
   await expect(operate(cluster, 2, "rebuild", { keyspace: "ks" })).rejects.toThrow(
     "Unable to find sufficient sources for streaming keyspace ks: 10.0.0.3 is down",
   )
+})
+
+test.each([
+  { first: { datacenter: "dc2", keyspace: "ks" }, second: { datacenter: "dc1", keyspace: "ks" } },
+  { first: { datacenter: "dc2" }, second: {} },
+])("a rebuild $second does not resume an aborted rebuild $first", async ({ first, second }) => {
+  const cluster = await SimulatedCluster.start({
+    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    configure: (node) => ({ tokensPerNode: 2, dataCenter: node === 1 ? "dc1" : "dc2" }),
+  })
+  const replication = "{'class': 'NetworkTopologyStrategy', 'dc1': 1, 'dc2': 2}"
+  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
+  for (const table of ["t", "u", "w"]) await run(cluster, 1, `CREATE TABLE ks.${table} (k int PRIMARY KEY, v int)`)
+  cluster.node(1).parts.hints.isEnabled = false
+  cluster.partition([1], [2, 3])
+  await cluster.sleep(10_000)
+  for (let k = 0; k < ROWS; k++) await run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${k}, 1)`, CONSISTENCY.one)
+  cluster.heal()
+  await cluster.sleep(10_000)
+  const { mover } = cluster.node(3).parts
+  const aborted = startOperation(cluster, 3, "rebuild", first).catch((error: Error) => error.message)
+  await cluster.simulation.run(() => mover.copies.some(({ table }) => table === "u"), { maxMs: 30_000 })
+  await operate(cluster, 3, "abortrebuild")
+  expect(await cluster.wait(aborted)).toBe("The rebuild was aborted")
+  await operate(cluster, 3, "rebuild", second)
+  const table = cluster.table("ks", "t")
+  expect(await cluster.contents(3, table)).toEqual(await cluster.contents(1, table))
 })
 
 test.each([[2, 3], [3, 2]])("--replace works during ALTER KEYSPACE from %i to %i", async (from, to) => {
@@ -287,6 +368,44 @@ test("a replacement that dies during ALTER KEYSPACE is followed by another", asy
   await cluster.restart(5)
   await untilMembers(cluster, 3)
   expect(await rowsOf(cluster, 5, "t", CONSISTENCY.all)).toEqual(firstRows(ROWS))
+})
+
+test("abortbootstrap of a replacement during ALTER KEYSPACE keeps the new replication", async () => {
+  const cluster = await start(4, 2, (node) => (node === 5 ? { replace: "10.0.0.4" } : {}))
+  const release = hold(cluster)
+  await alter(cluster, 3)
+  await kill(cluster, 4)
+  const joining = cluster.startNode(5).then(() => "it serves", (error: Error) => error.message)
+  await cluster.simulation.run(() => cluster.state.move?.done.includes(5) === true, { maxMs: 30_000 })
+  const { aborted } = await operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.5" })
+  expect([aborted, factorOf(cluster)]).toEqual(["bootstrap of 10.0.0.5", "3"])
+  expect(await cluster.wait(joining)).toContain("Remove its data directory to let it join anew")
+  release()
+  await untilMembers(cluster, 3)
+  expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual(firstRows(ROWS))
+})
+
+test("a replacement during ALTER KEYSPACE does not make a node miss deletions of rows it has streamed", async () => {
+  const cluster = await start(4, 2, (node) => (node === 5 ? { replace: "10.0.0.4" } : {}))
+  await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
+  await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 0")
+  const release = hold(cluster)
+  await alter(cluster, 3)
+  await kill(cluster, 4)
+  await operate(cluster, 1, "removenode", { host: "10.0.0.4" })
+  await cluster.sleep(5000)
+  cluster.startNode(5).catch(() => undefined)
+  await cluster.sleep(5000)
+  for (let k = 0; k < ROWS; k++) await run(cluster, 1, `DELETE FROM ks.t WHERE k = ${k}`, CONSISTENCY.one)
+  await cluster.sleep(90_000)
+  for (const node of [1, 2, 3]) {
+    for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+  }
+  await kill(cluster, 5)
+  if (cluster.state.nodes.length === 5) await operate(cluster, 1, "removenode", { host: "10.0.0.5" })
+  release()
+  await untilMembers(cluster, 3)
+  expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual([])
 })
 
 test("--replace of a node that is being removed takes its place", async () => {

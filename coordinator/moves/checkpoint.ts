@@ -28,20 +28,24 @@ interface SavedTable {
 
 interface Saved {
   readonly move: Epoch
+  /** Of a rebuild: what it streams, and from where. Absent in older files. */
+  readonly request?: string
   readonly tables: Readonly<Record<TableId, SavedTable>>
 }
 
 export class Checkpoint {
   readonly #file: CheckpointFile
   readonly #move: Epoch
+  readonly #request: string
   readonly #tables: Record<TableId, SavedTable>
 
-  /** What was saved for another move is forgotten. */
-  constructor(file: CheckpointFile, move: Epoch) {
+  /** What was saved for another move, or another request, is forgotten. */
+  constructor(file: CheckpointFile, move: Epoch, request = "") {
     const saved = file.read() as Saved | null
     this.#file = file
     this.#move = move
-    this.#tables = saved?.move === move ? { ...saved.tables } : {}
+    this.#request = request
+    this.#tables = saved?.move === move && (saved.request ?? "") === request ? { ...saved.tables } : {}
   }
 
   /** The ranges, each with how far it is copied already. */
@@ -54,7 +58,8 @@ export class Checkpoint {
   /** Resolves when it is durable. REQUIRES: one at a time. */
   async save(table: TableId, since: Epoch, ranges: readonly CopiedRange[]): Promise<void> {
     this.#tables[table] = { since, ranges: ranges.map(({ range, upTo }) => ({ start: formatToken(range.start), end: formatToken(range.end), upTo: formatToken(upTo) })) }
-    await this.#file.write({ move: this.#move, tables: this.#tables } satisfies Saved)
+    const request = this.#request === "" ? {} : { request: this.#request }
+    await this.#file.write({ move: this.#move, ...request, tables: this.#tables } satisfies Saved)
   }
 }
 

@@ -83,8 +83,10 @@ export class Rebuild {
     const goesOn = (): boolean =>
       !this.#isAborted && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
     this.#downSinceMs.clear()
+    // Only the same command resumes: other sources may have rows that the earlier ones lacked.
+    const checkpoint = new Checkpoint(rebuilding, 0, JSON.stringify([keyspace, dataCenter]))
     await this.#copy({
-      title: "Rebuild", snapshot, checkpoint: new Checkpoint(rebuilding, 0), goesOn,
+      title: "Rebuild", snapshot, checkpoint, goesOn,
       rangesOf: (name) => (keyspace === null || name === keyspace ? ownedRanges(snapshot, name, self) : []),
       sourcesOf: (name, placement) => this.#sources(name, placement, dataCenter),
     })

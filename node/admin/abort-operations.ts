@@ -22,6 +22,10 @@ export async function abortMovement(parts: MemberParts): Promise<string> {
 export async function abortBootstrap(parts: MemberParts, name: string | null): Promise<string> {
   if (name === null) throw new UsageError("Either --node or --ip needs to be set")
   const { node, listenAddress } = await memberNamed(parts, name)
+  const { move: current, nodes } = parts.metadata.current()
+  if (current?.kind === "replication" && current.step === "copy" && nodes.get(node)?.state === "joining") {
+    return abortReplacementInMove(parts, node, listenAddress)
+  }
   const isJoining = (move: Move): boolean => {
     const member = parts.metadata.current().nodes.get(node)
     if (member !== undefined && stateOf(member) === "joining") return true
@@ -70,6 +74,13 @@ export async function abortReplication(parts: MemberParts): Promise<string> {
 export function abortRebuild({ mover }: MemberParts): string {
   if (!mover.abortRebuild()) throw new OperationError("No rebuild is in progress on this node")
   return "rebuild"
+}
+
+/** The replication change goes on without the replacement, and removes the dead node. */
+async function abortReplacementInMove(parts: MemberParts, node: number, address: string): Promise<string> {
+  await propose(parts, { kind: "giveUp", node, fate: "replace" })
+  if (!parts.metadata.current().nodes.has(node)) return `bootstrap of ${address}`
+  throw new OperationError(`Streaming to ${address} had just ended, and that node is given up: replace or remove it`)
 }
 
 async function abortOfNode(

@@ -12,7 +12,9 @@
 // A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import type { MoveChange } from "../../coordinator/cluster/move.ts"
 import { mayBegin } from "../../coordinator/cluster/moves.ts"
+import { takesPendingRange } from "../../coordinator/cluster/pending-ranges.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -187,14 +189,32 @@ async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestio
   const obstacle = dead !== undefined && altering !== null ? whyNotInMove(host, dead) : null
   if (obstacle !== null) return ["later", obstacle]
   if (altering === null && !mayBegin(state, dead, asked)) return dead === undefined ? MOVING : giveUp(host, dead)
+  const cleanup = altering === null ? whyNotDuringCleanup(host, dead) : null
+  if (cleanup !== null) return ["later", cleanup]
   const isWishFree = asked.node > state.lastNode
   const node: NodeDescriptor = { ...asked, node: isWishFree ? asked.node : state.lastNode + 1, state: "joining", tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random) }
   const move = { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 } as const
-  await metadata.propose(altering === null
+  const change: MoveChange = altering === null
     ? { kind: "beginMove", move, descriptor: node }
-    : { kind: "replaceInMove", move: altering.epoch, replaced: move.replaced, descriptor: node })
+    : { kind: "replaceInMove", move: altering.epoch, replaced: move.replaced, descriptor: node }
+  if (altering !== null && takesPendingRange(state, metadata.current(), change)) {
+    return ["later", `ALTER KEYSPACE is streaming ranges of ${replaced} to other nodes: let it finish, or abort it`]
+  }
+  await metadata.propose(change)
   log.info(`${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`)
   return ["welcome", node.node, JSON.stringify(metadata.state())]
+}
+
+/** Why a new node's move cannot take over the cleanup in progress; null: it can, or there is none. */
+function whyNotDuringCleanup({ metadata }: Host, dead: NodeDescriptor | undefined): string | null {
+  const { move, nodes } = metadata.current()
+  if (move === null) return null
+  const outdated = dead === undefined ? metadata.outdatedMember(FEATURE_LEVEL.operations) : null
+  if (outdated !== null) return outdatedMessage(outdated, "Joining during a cleanup")
+  // The next move's cleanup leaves out nodes without tokens, so what this one has streamed would stay.
+  const subject = nodes.get(move.node)
+  if (subject?.tokens.length !== 0 || subject.lost !== undefined || move.done.includes(subject.node)) return null
+  return `${subject.listenAddress} has yet to clean up after its aborted join. If it is down, start it or remove it`
 }
 
 function isAltering({ move }: MetadataState): boolean {
