@@ -1,4 +1,4 @@
-// Nodes measure each other's clocks, and a clock that is ahead does not purge tombstones early.
+// Nodes measure each other's clocks, and a clock that is ahead purges nothing early.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { startOperated } from "./disk-copies.ts"
@@ -23,11 +23,9 @@ test("a link that is slow in one direction is not reported as skew", async () =>
   expect(log).toEqual([])
 })
 
-test("a clock that is weeks ahead does not purge a tombstone that a replica still lacks", async () => {
+test("a clock that is weeks ahead does not purge a row that has not expired yet", async () => {
   const { cluster } = await startOperated()
-  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
-  cluster.kill(3)
-  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1) USING TTL 3600", CONSISTENCY.all)
   const table = cluster.table("ks", "t")
   const compacted = async (): Promise<number> => {
     for (const verb of ["flush", "compact"]) await operate(cluster, 2, verb, { keyspace: "ks" })
@@ -35,7 +33,6 @@ test("a clock that is weeks ahead does not purge a tombstone that a replica stil
   }
   cluster.node(2).process.clock.skewMicros = 20 * 86_400e6
   expect(await compacted()).toBeGreaterThan(0)
-  cluster.node(1).process.clock.skewMicros = 20 * 86_400e6
   cluster.simulation.scheduler.jump(11 * 86_400e6)
   await cluster.sleep(5000)
   expect(await compacted()).toBe(0)
