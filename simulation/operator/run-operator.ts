@@ -91,7 +91,8 @@ async function begin({ world, world: { fleet, plan } }: Operator): Promise<void>
     machine.options = { begin: machine.id === 1 }
     fleet.start(machine)
   }
-  while (fleet.serving.length < plan.nodes || !fleet.cluster.isWhole) await world.sleep(20)
+  const isUp = (): boolean => fleet.serving.length === plan.nodes && fleet.snapshot.nodes.size === plan.nodes
+  while (!isUp() || !fleet.cluster.isWhole) await world.sleep(20)
   const factors = { [plan.strategy === "SimpleStrategy" ? "replication_factor" : "dc1"]: plan.factor }
   const replication = replicationText(factors)
   world.note(`start ${plan.nodes} nodes with replication ${replication}${plan.keepsHints ? "" : ", without hints"}`)
