@@ -35,6 +35,7 @@ export class Supervisor {
   readonly #world: World
   readonly #random: Random
   readonly #lostHosts = new Set<string>()
+  readonly #wereLeaving = new Set<Machine>()
   readonly #notBeforeMs = new Map<string, number>()
   #altering: Promise<void> | null = null
   #isRecovering = false
@@ -96,6 +97,12 @@ export class Supervisor {
     const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
     if (coordinators.length === 0) return
     if (this.isLastResort) this.#recoverMajority(coordinators)
+    // A decommission that was still waiting when an abort was tried goes ahead afterwards.
+    for (const { node, parts } of fleet.cluster.running) {
+      const machine = fleet.machines.find(({ id }) => id === node)
+      const hasLeft = !parts.metadata.current().nodes.has(parts.self)
+      if (machine !== undefined && hasLeft && this.#wereLeaving.has(machine)) this.leaving.set(machine, null)
+    }
     for (const [machine, parameters] of this.leaving) this.#decommission(machine, parameters)
     for (const { hostId } of this.#orphans()) {
       if (this.#isDue(hostId)) void fleet.operate(pick(this.#random, coordinators), "removenode", { host: hostId })
@@ -214,6 +221,7 @@ export class Supervisor {
   #decommission(machine: Machine, parameters: Record<string, string> | null): void {
     const { fleet } = this.#world
     const { nodes, move } = fleet.snapshot
+    this.#wereLeaving.add(machine)
     const isMember = [...nodes.values()].some(({ listenAddress }) => listenAddress === machine.address)
     if (!fleet.machines.includes(machine) || (!isMember && move === null)) {
       this.leaving.delete(machine)
