@@ -3,7 +3,7 @@
 import { isLost } from "../coordinator/cluster/moves.ts"
 import { kindOfError } from "../runtime/bugs.ts"
 import type { Timer } from "../runtime/clock.ts"
-import type { Refusal } from "./members/admission.ts"
+import { LEFT, type Refusal } from "./members/admission.ts"
 import { askWhetherMember } from "./members/member-question.ts"
 import { JoinRefusedError, isOwnAddress } from "./members/membership.ts"
 import { SupersededError, supersede } from "./members/self-replacement.ts"
@@ -15,6 +15,7 @@ const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
 const OTHERS_WAIT_MS = 30_000
 const LOOK_EVERY_MS = 100
+const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join anew"
 
 /** The clients' port. */
 export interface Clients {
@@ -23,6 +24,8 @@ export interface Clients {
 }
 
 export class StaleDataWatch {
+  /** What ends the start if this node turns out to be a member no more. */
+  readonly leftReason: string
   readonly #parts: NodeParts
   readonly #clients: Clients
   /** The node knew at its start that it has left. */
@@ -32,6 +35,7 @@ export class StaleDataWatch {
   #isAsking = false
   #isServing = false
   #isActing = false
+  #hasFailed = false
   /** The refusal that clients were sent away for, as it was logged. */
   #reason: string | null = null
 
@@ -39,6 +43,7 @@ export class StaleDataWatch {
     this.#parts = parts
     this.#clients = clients
     this.#wasLost = isLost(parts.metadata.current(), parts.self)
+    this.leftReason = parts.metadata.current().nodes.get(parts.self)?.state === "joining" ? BOOTSTRAP_ABORTED : LEFT
     parts.admission.onChange = () => this.#changed()
   }
 
@@ -69,7 +74,7 @@ export class StaleDataWatch {
     const { refusal } = admission
     if (refusal === null) return
     if (refusal.remedy === "replace") await this.#supersede(refusal)
-    throw new JoinRefusedError(refusal.reason)
+    throw new JoinRefusedError(refusal.why === "left" ? this.leftReason : refusal.reason)
   }
 
   /** The start is over: from now on this class acts by itself. */
@@ -100,7 +105,8 @@ export class StaleDataWatch {
       }
       // The disk may still be full. The next tick tries again.
       if (kindOfError(error) === "sharedState") throw error
-      parts.log.debug(`The node cannot act on its refusal yet: ${String(error)}`)
+      if (!this.#hasFailed) parts.log.warn(`The node cannot replace itself yet. Make room if its disk is full: ${String(error)}`)
+      this.#hasFailed = true
     }
     this.#isActing = false
     if ((parts.admission.refusal === null) !== (refusal === null)) this.#changed()

@@ -6,7 +6,6 @@ import { MetadataUnavailableError, type Snapshot } from "../coordinator/cluster/
 import { isLost } from "../coordinator/cluster/moves.ts"
 import { schemaEvents, topologyEvents } from "./members/events.ts"
 import { answerJoins, askToJoin } from "./members/join.ts"
-import { LEFT } from "./members/admission.ts"
 import { stateOf } from "./admin/member-operations.ts"
 import { JoinRefusedError, describeSelf } from "./members/membership.ts"
 import { OPEN } from "./settings/security-settings.ts"
@@ -18,7 +17,6 @@ const PEERS_WAIT_MS = 2000
 const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REFUSAL_WAIT_MS = 100
-const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join anew"
 
 export const NODE_EVENTS: NodeEvents = { peerChanged, stopTransports }
 
@@ -99,15 +97,9 @@ export function isLoopback(address: string): boolean {
 /** Whoever joins a cluster that holds data serves clients once it has its part of them. */
 async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, watch: StaleDataWatch): Promise<void> {
   const isJoining = (): boolean => metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
-  const wasJoining = isJoining()
-  if (wasJoining) log.info("JOINING: waiting for the data that this node is to own")
-  try {
-    while (isJoining()) await clock.sleep(20).then(() => watch.untilAdmitted())
-  } catch (error) {
-    // The others may drop their links before this node has applied the abort. It then learns of it by being refused.
-    throw error instanceof JoinRefusedError && error.message === LEFT ? new JoinRefusedError(BOOTSTRAP_ABORTED) : error
-  }
-  if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(wasJoining ? BOOTSTRAP_ABORTED : LEFT)
+  if (isJoining()) log.info("JOINING: waiting for the data that this node is to own")
+  while (isJoining()) await clock.sleep(20).then(() => watch.untilAdmitted())
+  if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(watch.leftReason)
 }
 
 function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot): void {

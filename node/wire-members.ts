@@ -71,7 +71,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const snapshot = (): Snapshot => metadata.current()
   const peers = (): number[] => [...snapshot().nodes.keys()].filter((node) => node !== self)
   const isAlive = (node: number): boolean => heartbeats.isAlive(node)
-  const isPresent = (node: number): boolean => node === self || (isAlive(node) && heartbeats.canStore(node))
+  const isPresent = (node: number): boolean => (node === self ? storeHealth.canStore : isAlive(node) && heartbeats.canStore(node))
   const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
   const peerAges = new PeerAges(file("peer-ages"))
   const absences = new Absences(file("absences"))
@@ -87,7 +87,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     history: metadata.history(), hasLeader: metadata.leader !== 0, servedSeconds: attendance.servedSeconds,
     isKept: onStaleData() === "keep",
   })
-  const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isAlive })
+  const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
   const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, onStaleData, isAlive })
   // Before the heartbeats, so that the hello is the first message on a new link.
   const peerChecks = new PeerChecks({

@@ -101,6 +101,18 @@ describe("a forced recovery", () => {
     expect([tablesOf(cluster, 4), tablesOf(cluster, 5), restarts]).toEqual([["ours", "t"], ["ours", "t"], []])
   })
 
+  test("works on a survivor without a vote, beside the former leader", async () => {
+    const { cluster } = await startOperated({ nodes: 4 })
+    await cluster.sleep(5000)
+    const { voters, leader } = cluster.node(1).metadata
+    const lost = voters.filter((node) => node !== leader)
+    for (const node of lost) cluster.kill(node)
+    await cluster.sleep(15_000)
+    await recover(cluster, [1, 2, 3, 4].find((node) => !voters.includes(node))!, lost)
+    await run(cluster, leader, "CREATE TABLE ks.more (k int PRIMARY KEY)")
+    expect(tablesOf(cluster, leader)).toEqual(["more", "t"])
+  })
+
   test("is refused while it is not needed", async () => {
     const { cluster } = await startOperated({ nodes: 5 })
     await cluster.sleep(5000)

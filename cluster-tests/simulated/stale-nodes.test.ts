@@ -191,6 +191,31 @@ test("deletions are kept for an absent replica through time that is not counted,
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
 })
 
+test("deletions are kept for an absent replica although another one has passed the bound", async () => {
+  const { cluster, start, passDays } = await startOperated()
+  await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
+  cluster.kill(3)
+  await cluster.sleep(10_000)
+  await passDays(10)
+  cluster.kill(2)
+  await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1", CONSISTENCY.one)
+  await passDays(11)
+  await purge(cluster, 1)
+  await cluster.wait(start(2))
+  await purge(cluster, 1)
+  expect(await rowsOf(cluster, 1, "t")).toEqual([])
+})
+
+test("an old copy does not replace itself while another node cannot store writes", async () => {
+  const { cluster, start } = await startOperated()
+  const copy = copyDisk(cluster, 3)
+  await cluster.wait(start(3))
+  await fillDisk(cluster, 2)
+  await cluster.sleep(2000)
+  restoreDisk(cluster, 3, copy)
+  await expect(cluster.wait(start(3))).rejects.toThrow("other nodes are down")
+})
+
 test("--on-stale-data keep does not forgive a later absence", async () => {
   const { cluster, start, restarts, passDays } = await startOperated()
   await cluster.wait(start(3, { onStaleData: "keep" }))

@@ -5,12 +5,13 @@
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { Move } from "../cluster/move.ts"
 import { isLost } from "../cluster/moves.ts"
 import { sourcesOfMove } from "./copy-sources.ts"
 import { type CleanupOptions, cleanUpAfterMove } from "./move-cleanup.ts"
 import { MoveLeader, type MoveLeaderOptions, tryToPropose } from "./move-leader.ts"
-import { awaited, missingRanges } from "./move-ranges.ts"
+import { awaited, isKnownByQuorums, missingRanges } from "./move-ranges.ts"
 import { Checkpoint, type CheckpointFile } from "./checkpoint.ts"
 import { OwnershipCopy, type OwnershipCopyPlan } from "./ownership-copy.ts"
 import { Rebuild, type RebuildOptions, type RebuildOutcome } from "./rebuild.ts"
@@ -81,13 +82,19 @@ export class Mover {
   get blockers(): readonly NodeId[] {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
-    const unfinished = (awaited(snapshot) ?? []).filter((node) => snapshot.move?.done.includes(node) === false)
+    const unfinished = (awaited(snapshot) ?? this.#awaitedBySwitch(snapshot)).filter((node) => snapshot.move?.done.includes(node) === false)
     return [...new Set([...unfinished, ...(this.#copying?.awaited ?? [])])].filter((node) => !liveness.isAlive(node) && !isLost(snapshot, node))
   }
 
   /** By node: why its part of the move keeps failing. */
   get failures(): ReadonlyMap<NodeId, string> {
     return this.#failure.reasons
+  }
+
+  /** The switch needs a quorum of each range's owners. If those that are up are not enough, any other node may be missing. */
+  #awaitedBySwitch(snapshot: Snapshot): NodeId[] {
+    const mayKnow = (node: NodeId): boolean => this.#options.liveness.isAlive(node) || isLost(snapshot, node)
+    return snapshot.move === null || isKnownByQuorums(snapshot, mayKnow) ? [] : [...snapshot.nodes.keys()]
   }
 
   #look(): void {

@@ -13,6 +13,8 @@ import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
 import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
+/** To a node that has just started, all sources are down for a moment. */
+const SILENT_WAIT_MS = 1000
 const RETRY_MS = 1000
 
 export interface OwnershipCopyPlan {
@@ -99,10 +101,10 @@ export class OwnershipCopy {
   /** Waits until enough of them are up. Null: nobody needs the copy any more. */
   async #sources(keyspace: string, { end }: TokenRange, isView: boolean): Promise<readonly NodeId[] | null> {
     const { title, snapshot, sourcesOf, goesOn } = this.#plan
-    while (goesOn()) {
+    for (let waitedMs = 0; goesOn(); waitedMs += WAIT_MS) {
       const { nodes, awaited } = sourcesOf(keyspace, snapshot.placement(keyspace, end.high, end.low), isView)
       if (awaited.length === 0) return nodes
-      for (const node of awaited.filter((one) => !this.awaited.has(one))) {
+      for (const node of awaited.filter((one) => waitedMs >= SILENT_WAIT_MS && !this.awaited.has(one))) {
         this.awaited.add(node)
         this.#deps.log(`${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is dead for good, remove or replace it`)
       }

@@ -3,7 +3,8 @@
 //
 // The hold has no bound in time by itself, since absence is not counted while the cluster is off or has no majority.
 // The bound comes from the replica: once it has been absent for `longestAbsenceSeconds`, it is refused if it returns. No
-// repair can be complete while it is a member, so deletions are then kept for LONGEST_HOLD_SECONDS.
+// repair can be complete while it is a member, so deletions are then kept for LONGEST_HOLD_SECONDS, provided that all
+// other replicas have been back for CATCH_UP_MS, in which they repair each other.
 //
 // Nothing is saved. To a node that starts all others come up, so that it keeps deletions until the next repair.
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
@@ -19,6 +20,7 @@ import { isScheduled, scheduledTables } from "./repair-schedule.ts"
 const LONGEST_HOLD_SECONDS = 864_000
 /** The rest is for the repair after the return. */
 const SHARE_FOR_ABSENCE = 0.9
+const CATCH_UP_MS = 86_400_000
 
 export interface PurgeGuardOptions {
   readonly metadata: ClusterMetadata
@@ -68,7 +70,9 @@ export class PurgeGuard {
     }
     const owners = ownersOf(snapshot, table.keyspace)
     if (!owners.some(mayLack)) return Infinity
-    if (!owners.some(isAway)) return knownBefore
+    const mayBeUnrepaired = (node: NodeId): boolean =>
+      !liveness.isAlive(node) || clock.monotonicMs() - (this.#returns.get(node)?.atMs ?? -Infinity) < CATCH_UP_MS
+    if (!owners.some(isAway) || owners.some((node) => !isAway(node) && mayBeUnrepaired(node))) return knownBefore
     return Math.max(knownBefore, Math.floor(clock.nowMicros() / 1e6) - LONGEST_HOLD_SECONDS)
   }
 }

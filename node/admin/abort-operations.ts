@@ -4,7 +4,7 @@ import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { Move, MoveChange } from "../../coordinator/cluster/move.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { type MemberParts, stateOf } from "./member-operations.ts"
+import { type MemberParts, blockersOf, stateOf } from "./member-operations.ts"
 import { moveName } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
 
@@ -102,8 +102,10 @@ async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refus
     const name = moveName(snapshot, move)
     if (move.isAborted === true) return name
     if (move.step !== "copy") {
+      const blockers = blockersOf(parts).join(", ")
       throw new OperationError(
-        `The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed`,
+        `The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed`
+        + (blockers === "" ? "" : `. It waits for nodes that are down: ${blockers}. Start, remove or replace them`),
       )
     }
     const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)

@@ -58,8 +58,9 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
       .map(({ hostId }) => hostId),
   }),
   drain: async ({ members }) => ({ isNew: await members.drain() }),
-  netstats: ({ members }) =>
-    Promise.resolve({ mode: members.mode(), copies: members.mover.copies, failures: failuresOf(members) }),
+  netstats: ({ members }) => Promise.resolve({
+    mode: members.mode(), copies: members.mover.copies, failures: failuresOf(members), blockers: blockersOf(members),
+  }),
 }
 
 function nodeNamed(parameters: URLSearchParams): string | null {

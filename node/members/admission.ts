@@ -11,8 +11,7 @@ const ORDER: readonly Staleness[] = ["diverged", "left", "old", "away"]
 const REPLACE = "Start it with --on-stale-data replace to move its files aside and stream its data from the others"
 const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
 
-export const LEFT = "This node has left the cluster, and does not come back with what it had. "
-  + "Remove its data directory to let it join anew"
+export const LEFT = `This node has left the cluster, or was given up as lost, and does not come back with what it had. ${REPLACE}`
 
 /** A verdict, and the peer that gave it. */
 export interface Accusation extends Verdict {
@@ -100,7 +99,7 @@ export class Admission {
     if (why === "diverged") return { why, remedy: "operator", reason: `${cause}. ${REPLACE}` }
     const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self)
     if (obstacle === null && areOthersUp) return { why, remedy: "replace", reason: cause }
-    const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down"}. ${REPLACE}, ${KEEP}`
+    const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down or cannot store writes"}. ${REPLACE}, ${KEEP}`
     return { why, remedy: obstacle === null ? "wait" : "operator", reason }
   }
 }

@@ -24,7 +24,8 @@ export interface PeerJudgeOptions {
   readonly ages: PeerAges
   readonly absences: Absences
   readonly log: Log
-  isAlive(node: number): boolean
+  /** The node is up and stores writes. */
+  isPresent(node: number): boolean
 }
 
 export class PeerJudge {
@@ -39,7 +40,7 @@ export class PeerJudge {
 
   /** Null: the peer is admitted. */
   judge(hello: Hello): Verdict | null {
-    const { metadata, isAlive, log } = this.#options
+    const { metadata, isPresent, log } = this.#options
     const { nodes } = metadata.state()
     const member = nodes.find(({ hostId }) => hostId === hello.hostId)
     const why = this.#staleness(hello, member)
@@ -52,7 +53,7 @@ export class PeerJudge {
       // A decommissioned node may still run, and a late hello of a process that has ended looks like an old copy's.
       log[why === "left" || why === "old" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
     }
-    const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || isAlive(node.node))
+    const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || isPresent(node.node))
     return { why, run, areOthersUp }
   }
 

@@ -52,7 +52,7 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
       }),
     )
   tool
-    .command("removenode <host> [aborted]")
+    .command("removenode <host> [host-of-abort]")
     .description("remove a dead node by its host id; others copy what it had. "
       + "`removenode status` prints whose removal goes on, `removenode abort [host]` aborts it")
     .action((host: string, aborted: string | undefined) =>

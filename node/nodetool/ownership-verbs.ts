@@ -34,14 +34,16 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
 interface ListedStreams {
   readonly mode: string
   readonly copies: readonly CopyFigures[]
-  /** Of any node. Older releases do not send it. */
+  /** Of any node. Older releases send neither. */
   readonly failures?: readonly string[]
+  readonly blockers?: readonly string[]
 }
 
 /** Tables that are copied already are not shown. How many bytes there will be nobody knows: ranges tell how far it is. */
-function streamsText({ mode, copies, failures = [] }: ListedStreams, isForPeople: boolean): string {
+function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isForPeople: boolean): string {
   const lines = copies.filter(({ ranges, rangesDone }) => rangesDone < ranges).map(({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
     `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`)
   const streams = lines.length === 0 ? "Not sending any streams.\n" : lines.join("")
-  return `Mode: ${mode}\n${streams}${failures.map((line) => `${line}\n`).join("")}`
+  const waits = blockers.length === 0 ? [] : [`Waiting for nodes that are down: ${blockers.join(", ")}. Start, remove or replace them.`]
+  return `Mode: ${mode}\n${streams}${[...waits, ...failures].map((line) => `${line}\n`).join("")}`
 }

@@ -24,14 +24,14 @@ export interface NodeWatch {
   readonly ring: readonly (readonly [number, string])[]
 }
 
-export function watchNode({ metadata, heartbeats, executor, protocol, views, hints, network, failures }: NodeParts): NodeWatch {
+export function watchNode({ metadata, heartbeats, executor, protocol, views, hints, network, failures, admission }: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const places = new Map(nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]))
   const { preparedExecuted, regularExecuted } = executor.figures
   const links: readonly LinkFigures[] = network.linkFigures?.() ?? []
   return {
     requests: preparedExecuted + regularExecuted, clients: protocol.connectionCount, viewUpdates: views.pending,
-    stoppedBy: failures.stoppedBy,
+    stoppedBy: failures.stoppedBy ?? admission.refusal?.reason ?? null,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => places.get(node) as string),
     sent: Object.fromEntries(links.map(({ node, outgoing }) => [places.get(node) ?? "", outgoing.sentCount])),

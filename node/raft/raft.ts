@@ -200,6 +200,9 @@ export class Raft<Data> {
     if (term === this.#term && leader === from) {
       this.#hearLeader(from)
       this.#commitTo(Math.min(index, this.#verified))
+    } else if (term === this.#term && from === this.#leader && !this.#mayStand) {
+      // The leader has resigned. A node without a vote has no election timeout to tell it so.
+      this.#leader = 0
     }
     if (this.#role !== "leader") return
     // A follower that was restored from a newer copy than this leader can claim more entries than there are.
