@@ -87,11 +87,24 @@ export class World {
   async ask(machine: Machine, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<Answer> {
     const { clock } = this.fleet.cluster.simulation
     const ended = this.history.begin("client", `${machine.name} ${consistencyName(consistency)} ${text.slice(0, 200)}`)
-    const timer = clock.after(ANSWER_TIMEOUT_MS, () => this.fail(`${machine.name} does not answer ${text}`))
-    const answer = await this.#query(machine, text, consistency)
+    const gaveUp = Promise.withResolvers<Answer>()
+    const timer = clock.after(ANSWER_TIMEOUT_MS, () => {
+      // A schema change that is in the leader's log has no answer until a majority can decide it (decision 29).
+      if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine)) this.fail(`${machine.name} does not answer ${text}`)
+      gaveUp.resolve({ outcome: "unknown", rows: [], error: "the client gave up" })
+    })
+    const answer = await Promise.race([this.#query(machine, text, consistency), gaveUp.promise])
     clock.cancel(timer)
     ended(answer.outcome, answer.error || answer.rows.map((row) => row.map(String).join(" | ")).join("; ") || "ok")
     return answer
+  }
+
+  /** Whether a majority of the voters serves, is reachable and has room on its disks. */
+  #canCommit(coordinator: Machine): boolean {
+    const { fleet } = this
+    const { voters } = fleet.partsOf(coordinator).metadata
+    const able = fleet.serving.filter((machine) => !machine.isCutOff && fleet.diskOf(machine).capacityBytes !== 0)
+    return able.filter((machine) => voters.includes(fleet.partsOf(machine).self)).length * 2 > voters.length
   }
 
   async #query(machine: Machine, text: string, consistency: Consistency): Promise<Answer> {
