@@ -85,7 +85,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const ownHello = (): Hello => ({
     hostId: deps.identity.hostId, endpoint: `${config.broadcastAddress}:${config.listenPort}`, runs: diskAge.runs,
     history: metadata.history(), hasLeader: metadata.leader !== 0, servedSeconds: attendance.servedSeconds,
-    isKept: onStaleData() === "keep",
+    voters: metadata.voters.length, isKept: onStaleData() === "keep",
   })
   const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
   const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, onStaleData, isAlive })

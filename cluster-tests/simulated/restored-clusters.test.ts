@@ -62,6 +62,39 @@ describe("copies of different moments", () => {
   })
 })
 
+describe("an old copy from when the node was the only voter elects itself, and", () => {
+  /** Node 1 has run alone from such a copy, and has just reached the others. */
+  async function split(nodes: number, arePeersRestarted: boolean): Promise<Operated> {
+    const operated = await startOperated({ nodes: 2 })
+    const { cluster, start } = operated
+    const copy = copyDisk(cluster, 1)
+    for (let node = 3; node <= nodes; node++) await cluster.wait(start(node)).then(() => untilMembers(cluster, node))
+    await cluster.wait(start(1))
+    await cluster.sleep(10_000)
+    await run(cluster, 2, "CREATE TABLE ks.later (k int PRIMARY KEY)")
+    restoreDisk(cluster, 1, copy)
+    if (arePeersRestarted) await cluster.wait(Promise.all([2, 3].map((node) => start(node))))
+    cluster.partition([1], [2, 3, 4])
+    await cluster.wait(start(1))
+    await cluster.sleep(5000)
+    cluster.heal()
+    await cluster.sleep(10_000)
+    return operated
+  }
+
+  test.each([[2, false], [3, false], [3, true]])("is the one that stops serving (%i nodes, restarted: %s)", async (nodes, areRestarted) => {
+    const { cluster } = await split(nodes, areRestarted)
+    expect(cluster.running.filter(({ parts }) => !parts.isBinaryOpen).map(({ node }) => node)).toEqual([1])
+  })
+
+  test("takes no new node into its cluster", async () => {
+    const { cluster, start } = await split(3, false)
+    void start(4)
+    await cluster.sleep(5000)
+    expect(cluster.node(1).metadata.state().nodes).toHaveLength(2)
+  })
+})
+
 describe("a forced recovery", () => {
   const recover = (cluster: SimulatedCluster, node: number, lost: number[], isDryRun = false) =>
     cluster.wait(forceRecovery(cluster.node(node).parts, { lost: lost.map((one) => `10.0.0.${one}`), isDryRun }))

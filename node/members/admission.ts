@@ -1,6 +1,6 @@
 // What this node makes of its peers' verdicts on it (peer-judge.ts): whether it may serve, and if not, whether it
 // replaces itself or waits for an operator. start-node.ts acts on the result.
-import type { History } from "../metadata/history.ts"
+import { type History, endOf } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { Hello, Staleness, Verdict } from "./hello.ts"
@@ -68,7 +68,8 @@ export class Admission {
   }
 
   #isCredible(hello: Hello, { why }: Verdict, own: Verdict | null): boolean {
-    if (why === "diverged") return this.#yieldsTo(hello)
+    if (why === "diverged") return own?.why !== "old" && this.#yieldsTo(hello)
+    if (why === "old" && own?.why === "diverged") return true
     // Only the link between the two was down. One of them gives way, or they would refuse each other for ever.
     if (why === "away" && own?.why === "away") return this.#options.hostId > hello.hostId
     // A stale disk has a stale memory of its peers, too.
@@ -82,13 +83,20 @@ export class Admission {
     this.onChange()
   }
 
-  /** Of two diverged logs, the one that was recovered by force goes on; otherwise the one that has a majority. */
-  #yieldsTo({ history, hasLeader }: Hello): boolean {
+  /**
+   * Of two diverged logs, the one that was recovered by force goes on; otherwise the one that has a majority.
+   * If both have one, the log with more voters goes on, and the random ids of their timelines break a tie.
+   */
+  #yieldsTo({ history, hasLeader, voters }: Hello): boolean {
     const { metadata, isAlive } = this.#options
     const recoveriesOf = ({ recoveries = 0 }: History): number => recoveries
     const lead = recoveriesOf(history) - recoveriesOf(metadata.history())
     if (lead !== 0) return lead > 0
-    return hasLeader && metadata.voters.filter(isAlive).length * 2 <= metadata.voters.length
+    const own = metadata.voters
+    if (!hasLeader || own.filter(isAlive).length * 2 <= own.length) return hasLeader
+    // A majority that is still electing its leader is about to have one.
+    if (metadata.leader === 0) return false
+    return (voters - own.length || endOf(history).timeline - endOf(metadata.history()).timeline) > 0
   }
 
   #refusalFor({ why, by, areOthersUp }: Accusation): Refusal {

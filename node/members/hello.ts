@@ -13,6 +13,8 @@ export interface Hello {
   readonly history: History
   /** The sender knows a leader of the metadata log. */
   readonly hasLeader: boolean
+  /** How many nodes vote on that log. */
+  readonly voters: number
   /** For how long the sender has been in service without interruption (attendance.ts). */
   readonly servedSeconds: number
   /** The operator chose to serve from this disk even if it is stale. */

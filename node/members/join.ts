@@ -21,6 +21,7 @@ import type { NodeDescriptor } from "../../data/topology.ts"
 import type { JoinNetwork, NodeNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
+import type { Admission } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
 import type { Heartbeats } from "./heartbeats.ts"
 import type { Log } from "../log.ts"
@@ -98,6 +99,7 @@ export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
 
 /** What of a member answers others. */
 export interface Host extends Witness {
+  readonly admission: Pick<Admission, "refusal">
   readonly self: number
   readonly config: NodeConfig
   readonly network: NodeNetwork
@@ -142,6 +144,7 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   const known = nodes.find((node) => node.hostId === asked.hostId)
   const dead = known !== undefined || replaced === "" ? undefined : nodes.find((node) => node.hostId === replaced || node.listenAddress === replaced || `${node.listenAddress}:${node.listenPort}` === replaced)
   const rival = nodes.find((node) => node !== dead && (known === undefined || node.lost === undefined) && node.hostId !== asked.hostId && node.listenAddress === asked.listenAddress && node.listenPort === asked.listenPort)
+  if (host.admission.refusal !== null) return ["later", "the cluster refuses the data of this seed"]
   if (!metadata.isLeader) {
     // Without the node whose disk was lost there may never be a leader to refuse the one that has taken its place.
     const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length

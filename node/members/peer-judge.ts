@@ -66,13 +66,20 @@ export class PeerJudge {
 
   #staleness(hello: Hello, member: NodeDescriptor | undefined): Staleness | null {
     const { metadata } = this.#options
-    if (haveDiverged(metadata.history(), hello.history)) return "diverged"
+    if (haveDiverged(metadata.history(), hello.history)) return this.#isDivergedCopy(hello, member) ? "old" : "diverged"
     // A peer with a newer epoch may have joined since this node's.
     if (member === undefined) return hello.history.epoch <= metadata.current().epoch ? "left" : null
     if (member.lost !== undefined) return "left"
     if (hello.isKept) return null
     if (this.#isOld(hello, member)) return "old"
     return this.isAway(member.node) ? "away" : null
+  }
+
+  /** A copy from when the peer voted alone commits entries by itself. This process has seen the disk it was taken from. */
+  #isDivergedCopy({ runs, history, isKept }: Hello, member: NodeDescriptor | undefined): boolean {
+    const { metadata, ages } = this.#options
+    const heard = member === undefined || isKept ? null : ages.heardOf(member.node)
+    return heard !== null && !hasSeen(runs, heard) && (history.recoveries ?? 0) <= (metadata.history().recoveries ?? 0)
   }
 
   #isOld({ runs }: Hello, member: NodeDescriptor): boolean {
