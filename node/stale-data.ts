@@ -1,6 +1,5 @@
 // Acts on the cluster's verdict about this node's data directory (members/admission.ts), during the start and at any
 // later time. A refused node is fenced: it serves neither clients nor peers. It then replaces itself if that is safe.
-import { isLost } from "../coordinator/cluster/moves.ts"
 import { kindOfError } from "../runtime/bugs.ts"
 import type { Timer } from "../runtime/clock.ts"
 import { LEFT, type Refusal } from "./members/admission.ts"
@@ -28,8 +27,8 @@ export class StaleDataWatch {
   readonly leftReason: string
   readonly #parts: NodeParts
   readonly #clients: Clients
-  /** The node knew at its start that it has left. */
-  readonly #wasLost: boolean
+  /** By its own metadata at its start. */
+  readonly #wasMember: boolean
   #timer: Timer | null = null
   #askedMs = -Infinity
   #isAsking = false
@@ -42,7 +41,7 @@ export class StaleDataWatch {
   constructor(parts: NodeParts, clients: Clients) {
     this.#parts = parts
     this.#clients = clients
-    this.#wasLost = isLost(parts.metadata.current(), parts.self)
+    this.#wasMember = parts.metadata.current().nodes.has(parts.self)
     this.leftReason = parts.metadata.current().nodes.get(parts.self)?.state === "joining" ? BOOTSTRAP_ABORTED : LEFT
     parts.admission.onChange = () => this.#changed()
   }
@@ -57,6 +56,7 @@ export class StaleDataWatch {
   start(): void {
     this.#timer = this.#parts.ports.clock.every(TICK_MS, () => {
       this.#parts.peerChecks.tick()
+      this.#checkOwnMetadata()
       void this.#askMissing()
       if (this.#parts.router.isFenced) this.#changed()
     })
@@ -69,11 +69,14 @@ export class StaleDataWatch {
   async untilAdmitted(): Promise<void> {
     const { admission, ports: { clock }, log } = this.#parts
     const deadlineMs = clock.monotonicMs() + OTHERS_WAIT_MS
+    this.#checkOwnMetadata()
     if (admission.refusal?.remedy === "wait") log.info("The data directory is stale: waiting for all other nodes to be up")
     while (admission.refusal?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS)
     const { refusal } = admission
     if (refusal === null) return
-    if (refusal.remedy === "replace") await this.#supersede(refusal)
+    // An aborted bootstrap must not begin again by itself, whatever --on-stale-data says.
+    const isAborted = refusal.why === "left" && this.leftReason === BOOTSTRAP_ABORTED
+    if (refusal.remedy === "replace" && !isAborted) await this.#supersede(refusal)
     throw new JoinRefusedError(refusal.why === "left" ? this.leftReason : refusal.reason)
   }
 
@@ -83,10 +86,21 @@ export class StaleDataWatch {
     this.#changed()
   }
 
+  /** A node that is given up while it runs may read that in the metadata log, before its peers drop their links. */
+  #checkOwnMetadata(): void {
+    const { admission, metadata, self, diskAge } = this.#parts
+    if (metadata.current().nodes.get(self)?.lost === undefined) return
+    admission.accuse({ why: "left", by: "this node", run: diskAge.run.id, areOthersUp: false })
+  }
+
+  /** In this run. Such a node has closed its ports already, and does not join again. */
+  get #isDecommissioned(): boolean {
+    return this.#wasMember && !this.#parts.metadata.current().nodes.has(this.#parts.self)
+  }
+
   #changed(): void {
-    const { admission, router, metadata, self, isStopped } = this.#parts
-    // A node that was decommissioned in this run has closed its ports already, and does not join again.
-    if (isStopped || (!this.#wasLost && isLost(metadata.current(), self))) return
+    const { admission, router, isStopped } = this.#parts
+    if (isStopped || this.#isDecommissioned) return
     const { refusal } = admission
     router.isFenced = refusal !== null
     if (this.#isServing && !this.#isActing) void this.#act(refusal)
@@ -137,10 +151,10 @@ export class StaleDataWatch {
 
   async #askMissing(): Promise<void> {
     const parts = this.#parts
-    const { metadata, network, heartbeats, self, ports: { clock } } = parts
+    const { metadata, network, heartbeats, ports: { clock } } = parts
     if (this.#isAsking || clock.monotonicMs() - this.#askedMs < ASK_EVERY_MS) return
     const snapshot = metadata.current()
-    if (!this.#wasLost && isLost(snapshot, self)) return
+    if (this.#isDecommissioned) return
     const peers = [...snapshot.nodes.keys()].filter((node) => !heartbeats.isAlive(node))
       .flatMap((node) => network.peerAddress(node) ?? [])
     if (peers.length === 0) return

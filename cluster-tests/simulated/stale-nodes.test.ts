@@ -119,6 +119,16 @@ test("a node that was removed while it was cut off stops serving when it reaches
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 5])
 })
 
+test("a node whose own metadata says that it was given up does not serve, even without a peer to tell it", async () => {
+  const { cluster, start } = await startOperated()
+  const { leader } = cluster.node(1).metadata
+  await cluster.wait(cluster.node(leader).metadata.propose({ kind: "giveUp", node: leader, fate: "replace" }))
+  await cluster.sleep(2000)
+  expect(cluster.node(leader).parts.admission.refusal?.why).toBe("left")
+  cluster.partition([1], [2], [3])
+  await expect(cluster.wait(start(leader))).rejects.toThrow("was given up")
+})
+
 test("a node that was cut off for longer than deletions are kept is refused without a restart; the majority is not", async () => {
   const { cluster, start, restarts, passDays } = await startOperated()
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
