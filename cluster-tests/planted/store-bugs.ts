@@ -15,9 +15,8 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
     right: "peer.append(mutation,", wrong: "if (nowMicros % 7 !== 0) peer.append(mutation,",
   },
   {
-    name: "reused-ballot", scenario: "contended-conditions", symptom: /balances|applied|counts/, file: "coordinator/paxos/paxos-proposer.ts",
-    right: "return { micros: this.#lastMicros, node: this.#proposer }",
-    wrong: "return newest !== null && this.#lastMicros % 2 === 0 ? newest : { micros: this.#lastMicros, node: this.#proposer }",
+    name: "reused-ballot", scenario: "contended-conditions", symptom: /balances|applied|counts/, file: "coordinator/paxos/ballots.ts",
+    right: "return { micros, node:", wrong: "return newest !== null && micros % 2 === 0 ? newest : { micros, node:",
   },
   {
     name: "forgotten-obligation", scenario: "owed-view-rows", symptom: /(missing|ghost) row/, file: "coordinator/views/view-manager.ts",
@@ -25,6 +24,6 @@ export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; rea
   },
   {
     name: "early-purge", scenario: "tombstone-outlives-compaction", symptom: /but got 1/, file: "storage/tables/purge-fence.ts",
-    right: "readAtSeconds - gcGraceSeconds", wrong: "readAtSeconds - gcGraceSeconds / 1000",
+    right: "readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity", wrong: "readAtSeconds - gcGraceSeconds / 1000",
   },
 ]
