@@ -146,6 +146,16 @@ describe("a forced recovery", () => {
     expect(tablesOf(cluster, leader)).toEqual(["more", "t"])
   })
 
+  test("works on a leader that has not noticed yet that it has lost its majority", async () => {
+    const { cluster } = await startOperated()
+    const { leader } = cluster.node(1).metadata
+    const lost = [1, 2, 3].filter((node) => node !== leader)
+    for (const node of lost) cluster.kill(node)
+    await cluster.sleep(50)
+    await recover(cluster, leader, lost)
+    expect(cluster.node(leader).metadata.voters).toEqual([leader])
+  })
+
   test("is refused while it is not needed", async () => {
     const { cluster } = await startOperated({ nodes: 5 })
     await cluster.sleep(5000)

@@ -42,6 +42,9 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   const lost = [...new Set(request.lost.map((name) => memberNamed(parts, name)))]
   if (lost.length === 0) throw new UsageError("Name the nodes that are lost for good")
   await until(parts, () => hasNewestMetadata(parts), "This node could not fetch the newest metadata of the survivors")
+  // A leader takes a moment to notice that it has lost its majority.
+  const isSettled = (): boolean => metadata.leader === 0 || isMajorityUp(parts)
+  await until(parts, isSettled, "The leader of the metadata log still reaches a majority of the voters")
   const numbers = new Set(lost.map(({ node }) => node))
   const isForced = needsForce(parts, numbers)
   const snapshot = metadata.current()
@@ -81,14 +84,19 @@ function hasNewestMetadata({ metadata, heartbeats }: NodeParts): boolean {
   return [...nodes.keys()].every((node) => !heartbeats.isAlive(node) || metadata.appliedEpoch(node) <= epoch)
 }
 
+function isMajorityUp({ metadata: { voters }, heartbeats }: NodeParts): boolean {
+  return voters.filter((node) => heartbeats.isAlive(node)).length * 2 > voters.length
+}
+
 /** False: an earlier run has recovered the log already. Throws OperationError if a recovery is not justified. */
-function needsForce({ metadata, heartbeats, admission }: NodeParts, lost: ReadonlySet<number>): boolean {
+function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
+  const { metadata, heartbeats, admission } = parts
   const { voters } = metadata
   const { nodes } = metadata.state()
   if (admission.refusal !== null) throw new OperationError(`The cluster refuses this node. ${admission.refusal.reason}`)
   const alive = nodes.find(({ node }) => lost.has(node) && heartbeats.isAlive(node))
   if (alive !== undefined) throw new OperationError(`${endpointOf(alive)} is up, and cannot be given up as lost`)
-  if (metadata.leader !== 0 || voters.filter((node) => heartbeats.isAlive(node)).length * 2 > voters.length) {
+  if (isMajorityUp(parts)) {
     const { forcedWithout = [] } = metadata.history()
     if ([...lost].every((node) => forcedWithout.includes(node))) return false
     throw new OperationError("A majority of the voters is up: use nodetool removenode, or start a node with --replace")
