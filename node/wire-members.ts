@@ -88,7 +88,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     voters: metadata.voters.length, isKept: onStaleData() === "keep",
   })
   const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
-  const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, onStaleData, isAlive })
+  const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, clock, onStaleData, isAlive })
   // Before the heartbeats, so that the hello is the first message on a new link.
   const peerChecks = new PeerChecks({
     router, metadata, judge: peerJudge, ages: peerAges, absences, ownHello,

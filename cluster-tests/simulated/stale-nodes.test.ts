@@ -284,6 +284,18 @@ test("a replica whose disk is full for longer than deletions are kept serves not
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
 })
 
+test("a stale node does not replace itself on the word of a peer that has died since", async () => {
+  const { cluster, restarts, passDays } = await startOperated()
+  await fillDisk(cluster, 3)
+  await passDays(11)
+  expect(cluster.node(3).parts.admission.refusal?.remedy).toBe("replace")
+  cluster.kill(1)
+  await cluster.sleep(5000)
+  cluster.simulation.disk(3).capacityBytes = null
+  await cluster.sleep(10_000)
+  expect([restarts, cluster.node(3).parts.admission.refusal?.remedy]).toEqual([[], "wait"])
+})
+
 test("an idle node notices that its disk has room again", async () => {
   const { cluster } = await startOperated()
   await fillDisk(cluster, 3)

@@ -1,5 +1,6 @@
 // What this node makes of its peers' verdicts on it (peer-judge.ts): whether it may serve, and if not, whether it
 // replaces itself or waits for an operator. start-node.ts acts on the result.
+import type { Clock } from "../../runtime/clock.ts"
 import { type History, endOf } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodeConfig } from "../settings/config.ts"
@@ -8,6 +9,8 @@ import { whyIrreplaceable } from "./self-replacement.ts"
 
 /** The gravest first. */
 const ORDER: readonly Staleness[] = ["diverged", "left", "old", "away"]
+/** Peers repeat their verdicts. An older one no longer says whether the other nodes are up. */
+const FRESH_MS = 4000
 const REPLACE = "Start it with --on-stale-data replace to move its files aside and stream its data from the others"
 const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
 
@@ -32,6 +35,7 @@ export interface AdmissionOptions {
   /** The id of this process's run. */
   readonly run: number
   readonly metadata: MetadataService
+  readonly clock: Clock
   /** The operator's choice, while it applies. */
   onStaleData(): NodeConfig["onStaleData"]
   isAlive(node: number): boolean
@@ -41,7 +45,7 @@ export class Admission {
   /** Called after each verdict, and when one is withdrawn. */
   onChange: () => void = () => undefined
   readonly #options: AdmissionOptions
-  readonly #accusations = new Map<string, Accusation>()
+  readonly #accusations = new Map<string, Accusation & { readonly atMs: number }>()
 
   constructor(options: AdmissionOptions) {
     this.#options = options
@@ -49,8 +53,7 @@ export class Admission {
 
   /** Null: the node may serve. */
   get refusal(): Refusal | null {
-    const rank = ({ why, areOthersUp }: Accusation): number => 2 * ORDER.indexOf(why) + (areOthersUp ? 0 : 1)
-    const [gravest] = [...this.#accusations.values()].sort((a, b) => rank(a) - rank(b))
+    const [gravest] = [...this.#accusations.values()].sort((a, b) => ORDER.indexOf(a.why) - ORDER.indexOf(b.why) || b.atMs - a.atMs)
     return gravest === undefined ? null : this.#refusalFor(gravest)
   }
 
@@ -63,7 +66,7 @@ export class Admission {
   }
 
   accuse(accusation: Accusation): void {
-    this.#accusations.set(accusation.by, accusation)
+    this.#accusations.set(accusation.by, { ...accusation, atMs: this.#options.clock.monotonicMs() })
     this.onChange()
   }
 
@@ -99,14 +102,15 @@ export class Admission {
     return (voters - own.length || endOf(history).timeline - endOf(metadata.history()).timeline) > 0
   }
 
-  #refusalFor({ why, by, areOthersUp }: Accusation): Refusal {
-    const { self, metadata, onStaleData } = this.#options
+  #refusalFor({ why, by, areOthersUp, atMs }: Accusation & { readonly atMs: number }): Refusal {
+    const { self, metadata, clock, onStaleData } = this.#options
     const cause = causeOf(why, by)
     if (onStaleData() === "replace") return { why, remedy: "replace", reason: cause }
     if (why === "left") return { why, remedy: "operator", reason: LEFT }
     if (why === "diverged") return { why, remedy: "operator", reason: `${cause}. ${REPLACE}` }
     const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self)
-    if (obstacle === null && areOthersUp) return { why, remedy: "replace", reason: cause }
+    const isFresh = clock.monotonicMs() - atMs < FRESH_MS
+    if (obstacle === null && areOthersUp && isFresh) return { why, remedy: "replace", reason: cause }
     const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down or cannot store writes"}. ${REPLACE}, ${KEEP}`
     return { why, remedy: obstacle === null ? "wait" : "operator", reason }
   }
