@@ -296,6 +296,12 @@ test("a stale node does not replace itself on the word of a peer that has died s
   expect([restarts, cluster.node(3).parts.admission.refusal?.remedy]).toEqual([[], "wait"])
 })
 
+test("a stale node does not replace itself while the others have no leader to take it in", async () => {
+  const { cluster, start } = await withOldCopy()
+  for (const { metadata } of cluster.running) vi.spyOn(metadata, "leader", "get").mockReturnValue(0)
+  await expect(cluster.wait(start(3))).rejects.toThrow("does not replace itself")
+})
+
 test("an idle node notices that its disk has room again", async () => {
   const { cluster } = await startOperated()
   await fillDisk(cluster, 3)

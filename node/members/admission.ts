@@ -111,7 +111,7 @@ export class Admission {
     const obstacle = whyIrreplaceable(metadata.current(), metadata.voters, self)
     const isFresh = clock.monotonicMs() - atMs < FRESH_MS
     if (obstacle === null && areOthersUp && isFresh) return { why, remedy: "replace", reason: cause }
-    const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down or cannot store writes"}. ${REPLACE}, ${KEEP}`
+    const reason = `${cause}. The node does not replace itself, since ${obstacle ?? "other nodes are down, cannot store writes or have no leader"}. ${REPLACE}, ${KEEP}`
     return { why, remedy: obstacle === null ? "wait" : "operator", reason }
   }
 }

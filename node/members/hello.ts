@@ -34,7 +34,7 @@ export interface Verdict {
   readonly why: Staleness
   /** The id of the receiver's run that was judged. */
   readonly run: number
-  /** All other owners are up and store writes, so that a replacement can copy every range. */
+  /** All other owners are up and store writes, and have a leader, so that a replacement can join and copy every range. */
   readonly areOthersUp: boolean
 }
 

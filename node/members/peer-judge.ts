@@ -53,7 +53,8 @@ export class PeerJudge {
       // A decommissioned node may still run, and a late hello of a process that has ended looks like an old copy's.
       log[why === "left" || why === "old" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
     }
-    const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || isPresent(node.node))
+    const areOthersUp = metadata.leader !== 0
+      && nodes.every((node) => node === member || node.tokens.length === 0 || isPresent(node.node))
     return { why, run, areOthersUp }
   }
 

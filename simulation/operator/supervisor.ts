@@ -203,10 +203,12 @@ export class Supervisor {
   #recoverMajority(coordinators: readonly Machine[]): void {
     const world = this.#world
     const { fleet } = world
-    const { voters } = fleet.metadata
     const lost = this.lostMembers
-    const survivors = coordinators.filter(({ hostId }) => !this.#lostHosts.has(hostId))
-    if (lost.filter(({ node }) => voters.includes(node)).length * 2 < voters.length) return
+    // A change of voters that was never committed is known to some nodes only.
+    const survivors = coordinators.filter((machine) => {
+      const { voters } = fleet.partsOf(machine).metadata
+      return !this.#lostHosts.has(machine.hostId) && lost.filter(({ node }) => voters.includes(node)).length * 2 >= voters.length
+    })
     if (survivors.length === 0 || this.#isRecovering || !this.#isDue("recover")) return
     const survivor = pick(this.#random, survivors)
     const request = { lost: lost.map(({ hostId }) => hostId), isDryRun: false }
