@@ -115,6 +115,10 @@ export class Supervisor {
   /** The operator has destroyed or given up the machine's data. */
   loseData({ hostId }: Machine): void {
     this.#noteQuorum()
+    // A node may have begun to replace itself since the last round. That loss came first.
+    for (const machine of this.#world.fleet.machines) {
+      if (machine.startError instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
+    }
     this.#countLoss(hostId, this.#leastQuorum)
   }
 
