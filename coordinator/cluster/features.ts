@@ -7,10 +7,12 @@ export const FEATURE_LEVEL = {
   none: 0,
   /** Admission checks between nodes, aborted range movements and forced recovery. */
   operations: 1,
+  /** Views that record which rules for IS NOT NULL and grouping they follow, and other metadata added with them. */
+  viewRules: 2,
 } as const
 
 /** The level of this release. */
-export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.operations
+export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.viewRules
 
 /** The refusal of `what` while `member` runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
