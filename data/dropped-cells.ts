@@ -10,6 +10,7 @@
 //
 // INVARIANT: what is gone is hidden, at every later state of the schema. So replicas may purge when they like. Ids that were dropped
 // several times count the latest drop: what an earlier one removed may be purged here and there.
+import { maxOf } from "./arrays.ts"
 import { ByteReader } from "./bytes.ts"
 import type { Row } from "./row.ts"
 import { decodeRow, someCell } from "./row-format.ts"
@@ -41,7 +42,7 @@ class DropFilter implements CellFilter {
   readonly #test = (column: ColumnId, high: number, low: number): boolean => this.has(column, high, low)
 
   constructor(drops: ReadonlyMap<ColumnId, number>, isWhole: (id: ColumnId) => boolean) {
-    const size = Math.max(...drops.keys()) + 1
+    const size = maxOf(drops.keys()) + 1
     this.#isFiltered = new Uint8Array(size)
     this.#highs = new Int32Array(size)
     this.#lows = new Uint32Array(size)

@@ -3,6 +3,7 @@
 // A bound stands between rows: (prefix, side), side -1 before every row that starts with the prefix, +1 behind them.
 // An empty start is before everything, an empty end behind everything. Of overlapping tombstones the stronger deletion
 // holds in each part; neighbours with the same deletion are joined, so that equal sets of tombstones give equal lists.
+import { replaceRange } from "./arrays.ts"
 import { componentCount } from "./comparator.ts"
 import type { Deletion, RangeTombstone } from "./row.ts"
 
@@ -164,7 +165,7 @@ export function addDisjoint(tombstones: RangeTombstone[], added: RangeTombstone,
   const from = firstIndex(tombstones, (tombstone) => compareBounds(start, endBound(tombstone), compare) <= 0)
   const to = firstIndex(tombstones, (tombstone) => compareBounds(startBound(tombstone), end, compare) > 0)
   if (to < from) return
-  tombstones.splice(from, to - from, ...disjointRangeTombstones([...tombstones.slice(from, to), added], covering, compare))
+  replaceRange(tombstones, from, to, disjointRangeTombstones([...tombstones.slice(from, to), added], covering, compare))
 }
 
 interface Slice {

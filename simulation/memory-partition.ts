@@ -47,7 +47,8 @@ export class MemoryPartition {
     const old = at < 0 ? undefined : (this.#rows[at] as Row)
     if (old !== undefined && compare(table, old.clustering, row.clustering) === 0) {
       const merged = this.#merged([old, row], table)
-      this.#rows.splice(at, 1, ...(merged === null ? [] : [merged]))
+      if (merged === null) this.#rows.splice(at, 1)
+      else this.#rows[at] = merged
       return
     }
     const merged = this.#merged([row], table)

@@ -5,6 +5,7 @@
 // truncates first. What is bad about it: it costs as much as writing the data again.
 import { kindOfError } from "../runtime/bugs.ts"
 import { type Buffer, type Maybe, assert } from "../runtime/pure.ts"
+import { pushAll } from "../data/arrays.ts"
 import type { RunningCompaction } from "../data/local-store.ts"
 import type { DigestOrder, FileDigests } from "../data/range-digest.ts"
 import type { TableDescriptor, TableId } from "../data/schema.ts"
@@ -151,7 +152,7 @@ export class StoreOperations implements FileDigests {
     for (const id of tables) {
       const table = this.#table(id)
       // A compaction that ends meanwhile would take them away, and a file that is missing is damage.
-      files.push(...(await this.#files.withFiles(table, (paths) => this.#state.jobs.run("verify", { table: table.schema.descriptor, paths }, signal))))
+      pushAll(files, await this.#files.withFiles(table, (paths) => this.#state.jobs.run("verify", { table: table.schema.descriptor, paths }, signal)))
     }
     return files
   }

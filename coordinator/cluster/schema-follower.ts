@@ -1,5 +1,6 @@
 // Brings the local store after the schema: new tables are known to it before anything can name them, and a table that was
 // truncated is empty from the entry on. Called first by whoever owns the store, so that later subscribers find it done.
+import { pushAll } from "../../data/arrays.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.ts"
@@ -9,7 +10,7 @@ import type { VoidedTables } from "./voided-tables.ts"
 export function storedTables(snapshot: Snapshot): TableSchema[] {
   const tables: TableSchema[] = []
   for (const keyspace of snapshot.schema.keyspaces.values()) {
-    for (const table of keyspace.tables.values()) if (table.kind !== "virtual") tables.push(table, ...table.indexes.map((index) => index.table))
+    for (const table of keyspace.tables.values()) if (table.kind !== "virtual") pushAll(tables, [table, ...table.indexes.map((index) => index.table)])
   }
   return tables
 }

@@ -1,6 +1,7 @@
 // The cluster's state as plain data, how a change alters it, and the snapshot that code asks. Pure: all nodes apply the same
 // entries of the metadata log in the same order and hold equal states.
 import { evaluatorOf } from "../../cql/views/computation.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { Epoch, KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
@@ -116,7 +117,7 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
       const restored = change.kind === "abortMove" ? formerReplication(state, epoch) : {}
       const next = { ...state, ...applyMove(state, change, epoch), ...restored, epoch, ringEpoch: epoch }
       const members = next.nodes.map(({ node }) => node)
-      return { ...next, lastNode: Math.max(state.lastNode, ...members), viewBuilds: buildsOfMembers(state, members) }
+      return { ...next, lastNode: maxOf(members, state.lastNode), viewBuilds: buildsOfMembers(state, members) }
     }
     case "stepDone":
     case "stepFailed":

@@ -1,5 +1,6 @@
 // Guardrails on what a change of the schema makes: judged by its outcome, before that is proposed.
 import type { SchemaOutcome } from "../../cql/plan.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { Guard } from "./guard.ts"
@@ -54,7 +55,7 @@ function keepsWindowsForEver(table: TableDescriptor | undefined): boolean {
 /** Of the longest vector in it. User types were judged when they were made. */
 function dimensionsOf(type: CqlType): number {
   const inner = type.kind === "map" ? [type.key, type.value] : type.kind === "tuple" ? type.elements : "element" in type ? [type.element] : []
-  return Math.max(type.kind === "vector" ? type.dimension : 0, ...inner.map(dimensionsOf))
+  return maxOf(inner.map(dimensionsOf), type.kind === "vector" ? type.dimension : 0)
 }
 
 /** What the change adds to, and how much there is of it then. */

@@ -1,6 +1,7 @@
 // Guardrails on what a node has stored. No client is there to be told, so they write to the log, and flushes and compactions go on.
 // How full a disk is reaches all coordinators with the heartbeats; they refuse the writes (request-guardrails.ts).
 import { cqlLiteral } from "../../cql/statements/cql-literal.ts"
+import { minOf } from "../../data/arrays.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import { FIRST_USER_TABLE, type TableSchema } from "../../data/schema.ts"
@@ -33,7 +34,7 @@ export class StorageGuardrails {
   constructor(settings: GuardrailSettings, log: Log) {
     this.#settings = settings
     this.#log = log
-    const lowest = (name: string): number => Math.min(...this.#thresholds(name))
+    const lowest = (name: string): number => minOf(this.#thresholds(name))
     const [size, tombstones] = [lowest("partition_size"), lowest("partition_tombstones")]
     this.partitionLimits = Math.min(size, tombstones) === Infinity ? null : { size, tombstones }
     this.watchesDisk = lowest("data_disk_usage_percentage") < Infinity

@@ -6,6 +6,7 @@
 // 3. Are there as many as wanted, the answer is exact. Otherwise more are asked for, and in the end the table is read.
 import type { Consistency } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
+import { pushAll } from "../../data/arrays.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -67,7 +68,7 @@ export class NearestReads {
       const read = (place: NearPlace): Promise<NearRows> =>
         tracing.run(trace, () => this.#readRow(rowCommand(command, place), consistency, new NearRows(command, nearest, found.bound)))
       const rows: NearRows[] = []
-      while (places.length > 0) rows.push(...(await Promise.all(places.splice(0, ROWS_AT_ONCE).map(read))))
+      while (places.length > 0) pushAll(rows, await Promise.all(places.splice(0, ROWS_AT_ONCE).map(read)))
       if (rows.reduce((sum, { near }) => sum + near, 0) >= nearest.count || found.bound === Number.NEGATIVE_INFINITY) return rows
     }
     return null

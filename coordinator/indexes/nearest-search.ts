@@ -2,6 +2,7 @@
 //
 // A merged row has the vector of one of its replicas. So a row that nobody names is not nearer than the highest of their bounds.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { NearestRows } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { NearPlace, Nearest } from "../../data/vector-similarity.ts"
@@ -48,5 +49,5 @@ function unite(answers: readonly NearestRows[], count: number): NearestRows {
   }
   const places = [...rows.values()]
   const leftOut = places[count]?.similarity ?? Number.NEGATIVE_INFINITY
-  return { places: places.slice(0, count), bound: Math.max(leftOut, ...answers.map(({ bound }) => bound)) }
+  return { places: places.slice(0, count), bound: maxOf(answers.map(({ bound }) => bound), leftOut) }
 }

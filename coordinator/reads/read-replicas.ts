@@ -1,6 +1,7 @@
 // Which replicas a read asks: as many as the level needs, this node first, then those that answer fast.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
+import { pushAll } from "../../data/arrays.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isEachQuorum, quorum } from "../cluster/consistency.ts"
 import type { ReplicaLatency } from "./replica-latency.ts"
@@ -29,7 +30,7 @@ export function chooseReplicas(
     const nodes = alive.filter((node) => view.dataCenterOf(node) === dataCenter)
     const needed = quorum(factor)
     if (nodes.length < needed) return new UnavailableError(consistency, needed, nodes.length)
-    contacts.push(...nodes.slice(0, needed))
+    pushAll(contacts, nodes.slice(0, needed))
   }
   // A spare of another data centre cannot stand in for one of this, so that there is none.
   return { required, contacts, spares: [] }

@@ -7,6 +7,7 @@
 // other replicas have been back for CATCH_UP_MS, in which they repair each other.
 //
 // Nothing is saved. To a node that starts all others come up, so that it keeps deletions until the next repair.
+import { minOf } from "../../data/arrays.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -80,7 +81,7 @@ export class PurgeGuard {
 /** After a longer absence the others may have purged deletions that a node has missed. Infinity: no table has several replicas. */
 export function longestAbsenceSeconds(snapshot: Snapshot): number {
   const graces = scheduledTables(snapshot).filter((table) => hasCopies(snapshot, table)).map(({ options }) => options.gcGraceSeconds)
-  return SHARE_FOR_ABSENCE * Math.max(LONGEST_HOLD_SECONDS, Math.min(...graces))
+  return SHARE_FOR_ABSENCE * Math.max(LONGEST_HOLD_SECONDS, minOf(graces))
 }
 
 function hasCopies(snapshot: Snapshot, { keyspace }: TableSchema): boolean {

@@ -7,6 +7,7 @@
 // off the next repair and let deletions be purged that no repair has seen.
 //
 // The file is written a little later: what a crash takes is repaired again.
+import { minOf } from "../../data/arrays.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
 import { FULL_RANGE } from "../../data/token.ts"
@@ -85,7 +86,7 @@ export class RepairRecords {
     const own = snapshot.ranges(table.keyspace).filter(({ placement }) => placement.write.includes(self))
     const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, own, () => true)
     // Deletions made during the repair may be stamped by a clock that is behind.
-    return pieces.length === 0 ? 0 : Math.max(0, Math.min(...pieces.map(({ range }) => this.repairedAt(id, range))) - CLOCK_ERROR_SECONDS)
+    return pieces.length === 0 ? 0 : Math.max(0, minOf(pieces.map(({ range }) => this.repairedAt(id, range))) - CLOCK_ERROR_SECONDS)
   }
 
   #told({ bytes, at: from }: Message): void {

@@ -9,6 +9,7 @@
 //    once per interval. That is not recorded as a repair, so the range stays due.
 //
 // It skips system keyspaces and tables with gc_grace_seconds = 0.
+import { maxOf } from "../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
@@ -170,7 +171,7 @@ export class RepairSchedule {
     if (noted === 0) return false
     const intervalBeganMs = this.#options.clock.monotonicMs() - 1000 * this.#intervalSeconds(table)
     const changesMs = replicas.map((node) => this.#changes.returnedAtMs(node))
-    return this.#startedMs + noted >= Math.max(intervalBeganMs, this.#changes.lossAtMs, ...changesMs)
+    return this.#startedMs + noted >= maxOf([intervalBeganMs, this.#changes.lossAtMs, ...changesMs])
   }
 
   #noteUnrecorded({ table, range }: RepairSession, name: string, begunMs: number): void {

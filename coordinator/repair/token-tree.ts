@@ -1,5 +1,6 @@
 // The tree of token ranges that replicas are compared by. A range is cut into FANOUT equal leaves; a leaf that differs and holds many rows
 // is cut again, so that the lower levels of the tree exist only where they are needed.
+import { maxOf } from "../../data/arrays.ts"
 import type { LeafDigest } from "../../data/range-digest.ts"
 import { compareTokens } from "../../data/token.ts"
 import { lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
@@ -51,7 +52,7 @@ export function differences(leaves: readonly TokenRange[], replicas: readonly (r
     if (digests.length === replicas.length && digests.every(({ digest }) => Buffer.compare(digest, first.digest) === 0)) continue
     const range = leaves[leaf]
     assert(range !== undefined, "a digest is of a leaf of the range")
-    found.push({ range, rows: Math.max(...digests.map(({ rows }) => rows)), bytes: Math.max(...digests.map(({ bytes }) => bytes)) })
+    found.push({ range, rows: maxOf(digests.map(({ rows }) => rows)), bytes: maxOf(digests.map(({ bytes }) => bytes)) })
   }
   return found
 }

@@ -1,4 +1,5 @@
 // Jobs as people see them: what the metadata says of each, put together with the progress that nodes report.
+import { maxOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
@@ -75,7 +76,7 @@ function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, shares: rea
   const { isPaused = false, rowsPerSecond = job.kind === "scrub" ? SCRUB_ROWS_PER_SECOND : 0 } = snapshot.viewJobs.controls[job.id] ?? {}
   const state = isPaused && isOpen(job) ? "paused" : job.state
   const waitsFor = shares.map((share) => share.waitsFor).find((each) => typeof each === "string") ?? null
-  const slowest = Math.max(...shares.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))
+  const slowest = maxOf(shares.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))
   return {
     keyspace_name: view.keyspace, view_name: view.name, job_id: job.id, kind: job.kind, state, dry_run: false,
     progress_percent: Math.floor((1000 * shares.reduce((sum, { fraction }) => sum + fraction, 0)) / shares.length) / 10,

@@ -1,5 +1,6 @@
 // Starts the refreshes of views with refresh = {'every': ...}. The leader of the metadata log does, from nothing but the metadata, so
 // that the schedule goes on whoever leads. Periods count from start to start; one that is missed is not made up for.
+import { maxOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -61,5 +62,5 @@ function isDue(snapshot: Snapshot, view: TableSchema, nowMs: number): boolean {
   const jobs = snapshot.viewJobs.jobs.filter((job) => job.view === view.id && job.kind === "refresh" && !job.isDryRun)
   if (buildState(snapshot, view) !== "built" || jobs.some(({ state }) => state === "running")) return false
   // One that was cancelled has used up its period.
-  return nowMs - Math.max((refreshedAt(snapshot, view) ?? 0) * 1000, ...jobs.map(({ startedAtMs }) => startedAtMs)) >= periodMs(view)
+  return nowMs - maxOf(jobs.map(({ startedAtMs }) => startedAtMs), (refreshedAt(snapshot, view) ?? 0) * 1000) >= periodMs(view)
 }

@@ -1,5 +1,6 @@
 // How right each view is, over the whole cluster, from the metadata and the reports of all nodes.
 import { secondsText } from "../../cql/schema/view-maintenance.ts"
+import { maxOf, minOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
@@ -16,11 +17,11 @@ export function viewStatus(snapshot: Snapshot, view: TableSchema, answers: Answe
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
   const silent = answers.size - reports.length / stored.length
-  const oldestMs = Math.ceil(Math.max(0, ...reports.map(({ oldestAgeMs }) => oldestAgeMs)))
+  const oldestMs = Math.ceil(maxOf(reports.map(({ oldestAgeMs }) => oldestAgeMs), 0))
   const refreshed = state === "built" ? refreshedAt(snapshot, view) : null
   const isBounded = state === "built" && silent === 0 && sum("held") + sum("dirtyBuckets") === 0
     && reports.every(({ isAgeKnown }) => isAgeKnown) && !isCatchingUp(snapshot, view)
-  const scrubbedMs = silent > 0 ? 0 : Math.floor(Math.min(...reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
+  const scrubbedMs = silent > 0 ? 0 : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
   return {
     keyspace_name: view.keyspace, view_name: view.name, base_table_name: baseTableOf(snapshot, view)?.name ?? null,
     state, refresh: typeof refresh === "string" ? refresh : `every ${secondsText(refresh.everySeconds)}`,

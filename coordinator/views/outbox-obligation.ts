@@ -7,6 +7,7 @@
 //
 // The last two are the end: it is in the outbox no more, though queues and batches may still name it. One that is owed is, for
 // each missing owner, in one place of that owner's queue: target-queue.ts lists these.
+import { minOf } from "../../data/arrays.ts"
 import type { SegmentHold } from "../../data/local-store.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { TracePart } from "../requests/trace.ts"
@@ -63,7 +64,7 @@ export class Obligation {
   /** Every owner has all versions below this one. */
   get oldestUntold(): number {
     if (this.#earlier === null) return this.#firstVersion
-    return Math.max(this.#firstVersion, 1 + Math.min(...this.owners.map((owner) => this.versionAt(owner))))
+    return Math.max(this.#firstVersion, 1 + minOf(this.owners.map((owner) => this.versionAt(owner))))
   }
   /** The target has acknowledged a version that is not the newest: that discharges nothing. */
   noteEarlier(target: number, version: number): void {

@@ -20,6 +20,7 @@
 //
 // Its memory is bounded (overflow.ts). What is owed to nobody but owners that are down stays in the log alone when a quarter of
 // MAX_OPEN is taken, until one of them is up; and above MAX_OPEN anything new does. It is read back when half is free.
+import { maxOf } from "../../data/arrays.ts"
 import type { LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -112,7 +113,7 @@ export class Outbox {
   /** What the slowest owner that is up has still to take. */
   get pressing(): number {
     const queued = [...this.#queues.values()].filter(({ target }) => this.#isUp(target)).map(({ length, inFlight }) => length + inFlight)
-    return Math.max(0, ...queued) + this.#ready.length - this.#firstReady + this.#overflow.untold
+    return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.#overflow.untold
   }
 
   /** Tokens of the base table's partitions with rows about which something is owed (F2); "all" when they are not known, or too many to list. */

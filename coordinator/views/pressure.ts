@@ -8,6 +8,7 @@
 // Only clients' writes to tables with immediate views are touched. Replicas take all that they are sent, so nothing is dropped. An owner
 // that is down makes no pressure: slowing clients would not help it.
 import { OverloadedError } from "../../cql/errors.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -65,7 +66,7 @@ export class ViewPressure {
     const own = pending() / maxPending
     if (own > THROTTLE_FROM) this.#tell(own)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < HEARD_FOR_MS)
-    this.#level = Math.max(own, ...this.#heard.map(({ level }) => level))
+    this.#level = maxOf(this.#heard.map(({ level }) => level), own)
     this.isOn = this.#level > THROTTLE_FROM
   }
 

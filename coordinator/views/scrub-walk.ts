@@ -6,6 +6,7 @@
 //
 // Both look quickly first: an entry that was read before the base row and is right needs nothing. Only what differs is looked at with care
 // (entry-scrub.ts), by the node that has it.
+import { pushAll } from "../../data/arrays.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../data/mutation.ts"
@@ -64,7 +65,7 @@ export function addCounts(to: ScrubCounts, { checked, mended, held, unsure, mism
   to.held += held
   to.unsure += unsure
   for (const kind of Object.keys(mismatches) as Mismatch[]) to.mismatches[kind] += mismatches[kind]
-  to.findings.push(...findings.slice(0, Math.max(0, MAX_FINDINGS - to.findings.length)))
+  pushAll(to.findings, findings.slice(0, Math.max(0, MAX_FINDINGS - to.findings.length)))
 }
 
 export interface ScrubWalkOptions {

@@ -1,4 +1,5 @@
 // The WITH clause of CREATE TABLE and CREATE MATERIALIZED VIEW as DESCRIBE prints it.
+import { pushAll } from "../../data/arrays.ts"
 import type { TableOptions, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
@@ -22,7 +23,7 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)
-  else options.push(...storedOptions(table.options, table.view !== null), ...maintenanceTexts(maintenanceOf(table)))
+  else pushAll(options, [...storedOptions(table.options, table.view !== null), ...maintenanceTexts(maintenanceOf(table))])
   return ` WITH ${options.join("\n    AND ")};`
 }
 

@@ -1,5 +1,6 @@
 // Finds the function that a call means: by name, then by what is known of the arguments, as Cassandra's FunctionResolver
 // does. Native functions come first; an unqualified name means the user's functions of the statement's keyspace as well.
+import { pushAll } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { compareValues, validate } from "../../data/types/type-operations.ts"
@@ -89,7 +90,7 @@ export function resolveFunction(name: FunctionName, args: readonly FunctionArgum
     const candidate = typeof overload === "function" ? overload(args, site) : overload
     if (candidate !== null) candidates.push(candidate)
   }
-  candidates.push(...users)
+  pushAll(candidates, users)
   const only = candidates[0]
   const printed = name.keyspace === null ? name.name : `${name.keyspace}.${name.name}`
   if (only === undefined) throw new InvalidRequestError(`Invalid call to function ${printed}, none of its type signatures match (known type signatures: )`)

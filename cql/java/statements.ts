@@ -3,6 +3,7 @@
 // INVARIANT: `#isReached` holds before each statement that is translated, for Java refuses any other. Along with it goes
 // `scope.assigned`, the variables that have a value for certain (Java Language Specification 14.22 and 16; a variable that
 // the right side of && assigns counts as not assigned, where Java sometimes knows better).
+import { pushAll } from "../../data/arrays.ts"
 import { UNCHECKED } from "./library-exceptions.ts"
 import { commonType } from "./class-table.ts"
 import { BOOLEAN, type ClassType, type JavaType, OBJECT, VOID, classType, erasedText, primitiveOf, typeText, upper } from "./java-type.ts"
@@ -349,7 +350,7 @@ export class Statements {
     if (clauses.length === 0 && last === null) throw new JavaError(node, 'Syntax error, insert "Finally" to complete BlockStatements')
     const types = clauses.map((clause) => partsOf(partOf(child(clause, 1), "CatchType") as JavaNode).map((each) => this.#thrownType(each)))
     const before = new Set(this.#scope.assigned)
-    this.#caught.push(...types.flat())
+    pushAll(this.#caught, types.flat())
     let code = `try ${this.#statement(child(node, 1))}`
     this.#caught.length -= types.flat().length
     const ways = this.#isReached ? [this.#scope.assigned] : []

@@ -1,4 +1,5 @@
 // CREATE, ALTER and DROP of keyspaces, tables and materialized views.
+import { pushAll } from "../../data/arrays.ts"
 import { SyntaxError } from "../errors.ts"
 import type {
   AlterKeyspaceStatement, AlterTableStatement, AlterViewStatement, ClusteringOrder, ColumnDefinition, ColumnMask, CreateKeyspaceStatement,
@@ -96,7 +97,7 @@ function parseTableProperties(stream: TokenStream, parseName = parseColumn): Tab
   if (!stream.takeWord("with")) return { clusteringOrder, compactStorage, properties }
   do {
     if (stream.takeWords("compact", "storage")) compactStorage = true
-    else if (stream.takeWords("clustering", "order")) clusteringOrder.push(...parseClusteringOrder(stream, parseName))
+    else if (stream.takeWords("clustering", "order")) pushAll(clusteringOrder, parseClusteringOrder(stream, parseName))
     else addProperty(properties, parseProperty(stream))
   } while (stream.takeWord("and"))
   return { clusteringOrder, compactStorage, properties }

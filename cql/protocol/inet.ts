@@ -1,5 +1,6 @@
 // [inet] and [inetaddr]: addresses as 4 or 16 bytes.
 import { assert, Buffer } from "../../runtime/pure.ts"
+import { pushAll } from "../../data/arrays.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 
 /** "10.0.0.1" or "fe80::1" (also "::ffff:10.0.0.1") as 4 or 16 bytes; null when it is no address. */
@@ -31,7 +32,7 @@ function parseGroups(text: string): number[] | null {
     } else {
       const mapped = parseVersion4(group)
       if (mapped === null) return null
-      bytes.push(...mapped)
+      pushAll(bytes, mapped)
     }
   }
   return bytes

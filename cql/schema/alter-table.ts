@@ -47,7 +47,7 @@ export function alterTable(statement: AlterTableStatement, session: string | nul
     }
     if (table.view !== null) throw new InvalidRequestError("Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead")
     const next = altered(statement.alteration, { keyspace, table, views: viewsOf(keyspace, table), masks: { schema, keyspace: keyspaceName, functions } }, nowMicros)
-    return changed(withKeyspace(descriptor, withJoinMasks(withTables(keyspace, ...next))), "UPDATED", "TABLE", keyspaceName, name)
+    return changed(withKeyspace(descriptor, withJoinMasks(withTables(keyspace, next))), "UPDATED", "TABLE", keyspaceName, name)
   }
 }
 

@@ -31,7 +31,7 @@ export function alterView(statement: AlterViewStatement, session: string | null,
       )
     }
     const parts = partsOf(found.keyspace, found.view).map((part) => withMaintenance({ ...part, options }, statement.properties, nowMicros))
-    const next = withKeyspace(descriptor, withTables(found.keyspace, ...parts))
+    const next = withKeyspace(descriptor, withTables(found.keyspace, parts))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name)
   }
 }

@@ -98,7 +98,8 @@ export function withoutKeyspace(descriptor: SchemaDescriptor, dropped: string): 
 }
 
 /** Adds tables, or replaces those of their names. Throws InvalidRequestError when one has had more columns than ids have room for. */
-export function withTables(keyspace: KeyspaceDescriptor, ...tables: TableDescriptor[]): KeyspaceDescriptor {
+export function withTables(keyspace: KeyspaceDescriptor, ...given: (TableDescriptor | TableDescriptor[])[]): KeyspaceDescriptor {
+  const tables = given.flat()
   for (const { name, nextColumnId } of tables) {
     if (nextColumnId > MOST_COLUMNS) throw new InvalidRequestError(`Table '${name}' cannot have more than ${MOST_COLUMNS} columns, dropped ones included`)
   }

@@ -56,7 +56,7 @@ export function createView(statement: CreateViewStatement, session: string | nul
     const input = { statement: withoutMaintenance(statement, functions), base, scope, id: descriptor.nextTableId, newUuid }
     const built = statement.join === undefined ? [buildAny(input)] : buildJoin(input, statement.join, keyspace)
     const views = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
-    const next = { ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, ...views))), nextTableId: input.id + views.length }
+    const next = { ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))), nextTableId: input.id + views.length }
     return changed(next, "CREATED", "TABLE", keyspaceName, name)
   }
 }

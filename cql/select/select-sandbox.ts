@@ -1,4 +1,5 @@
 // A tiny store in memory and a way to run SELECTs against it: for tests.
+import { pushAll } from "../../data/arrays.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { partitionKeyValues, serializePartitionKey } from "../../data/partition-key.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -231,7 +232,7 @@ export class SelectSandbox extends SchemaSandbox {
     for (let page = 0; page < 10_000; page++) {
       const result = this.select(text, values, pageSize, state)
       assert(result.rows.length <= pageSize, "a page holds no more than its size")
-      rows.push(...result.rows)
+      pushAll(rows, result.rows)
       state = result.pagingState
       if (state === null) return rows
     }

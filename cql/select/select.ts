@@ -1,5 +1,6 @@
 // Compiles SELECT: looks the table up, compiles the clauses in Cassandra's order (so that the first of several mistakes
 // is the one Cassandra names), and puts the plan together.
+import { maxOf } from "../../data/arrays.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -158,5 +159,5 @@ function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where
 
 function sortColumns(table: TableSchema, orderBy: readonly Ordering[], where: WhereClause): number {
   if (!keysAreIn(where)) return 0
-  return Math.max(0, ...orderBy.map((ordering) => columnNamed(table, ordering.column).position + 1))
+  return maxOf(orderBy.map((ordering) => columnNamed(table, ordering.column).position + 1), 0)
 }

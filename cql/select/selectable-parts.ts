@@ -1,5 +1,6 @@
 // Parts of values in a selection: a user type's field, an element of a set or map, a slice of them.
 import type { Buffer } from "../../runtime/pure.ts"
+import { pushAll } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { packCollection, unpackCollection } from "../../data/types/collections.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
@@ -74,7 +75,7 @@ export function sliceExpression(operand: Expression, from: (type: CqlType) => nu
       const kept: Buffer[] = []
       for (let at = 0; at < parts.length; at += stride) {
         const key = parts[at] as Buffer
-        if ((lower === null || order(key, lower) >= 0) && (upper === null || order(key, upper) <= 0)) kept.push(...parts.slice(at, at + stride))
+        if ((lower === null || order(key, lower) >= 0) && (upper === null || order(key, upper) <= 0)) pushAll(kept, parts.slice(at, at + stride))
       }
       // A collection of many cells is null when it is empty, one that is frozen is not.
       return kept.length === 0 && isMultiCell(operand.type) ? null : packCollection(kept.length / stride, kept)

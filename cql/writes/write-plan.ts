@@ -7,6 +7,7 @@
 // Operations on lists may need the rows as they are: then `readsFirst` is set, the coordinator runs the reads of `prior`,
 // and hands them to `encode`.
 import { Buffer } from "../../runtime/pure.ts"
+import { pushAll } from "../../data/arrays.ts"
 import type { Row } from "../../data/row.ts"
 import { mergeRows } from "../../data/reconcile.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../data/row-format.ts"
@@ -153,8 +154,8 @@ export class ModificationPlan implements WritePlan {
     const staticRow = statics.isEmpty ? null : statics.build(true, null)
     const regulars = operations.filter(({ column }) => column.kind !== "static")
     const rows: Row[] = []
-    if (existing === null) rows.push(...this.#regularRows(regulars, this.#writesRows(regulars) ? this.clusterings(values) : [], values, time, null))
-    else for (const clustering of this.clusterings(values)) rows.push(...this.#regularRows(regulars, [clustering], values, time, existing.at(clustering)))
+    if (existing === null) pushAll(rows, this.#regularRows(regulars, this.#writesRows(regulars) ? this.clusterings(values) : [], values, time, null))
+    else for (const clustering of this.clusterings(values)) pushAll(rows, this.#regularRows(regulars, [clustering], values, time, existing.at(clustering)))
     if (table.clustering.length > 0 && rows.length === 0) this.clusterings(values)
     if (staticRow === null && rows.length === 0) return null
     checkCopies(staticRow, partitions)

@@ -54,7 +54,7 @@ export function compositeOperations({ components, aliases, reversed = [], ranks 
 /** `alias`: a letter, in a dynamic composite. REQUIRES: at most MAX_COMPONENT_BYTES. */
 export function packComponent(alias: string | null, value: Uint8Array, end: number): Buffer {
   const head = alias === null ? [] : [ALIAS >> 8, alias.charCodeAt(0)]
-  return Buffer.concat([Uint8Array.of(...head, value.length >> 8, value.length), value, Uint8Array.of(end)])
+  return Buffer.concat([Uint8Array.from([...head, value.length >> 8, value.length]), value, Uint8Array.of(end)])
 }
 
 /** Null: the bytes are no composite. */

@@ -2,6 +2,7 @@
 //
 // A write at QUORUM is on a majority of the replicas of its range. So the backup has every such write unless the
 // missing replicas are a majority. The same holds for LOCAL_QUORUM within each data centre.
+import { pushAll } from "../../data/arrays.ts"
 import type { BackupRange, BackupRing, RingKeyspace, RingMember, RingRange } from "./backup-ring.ts"
 
 /** For each keyspace and kind of gap. The manifest has all. */
@@ -57,7 +58,7 @@ export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): str
     const { keyspace, kind } = ranges[0] as IncompleteRange
     const percent = (100 * ranges.reduce((sum, range) => sum + shareOf(range), 0)).toPrecision(3)
     lines.push(`warning: keyspace ${keyspace} is incomplete in ${percent}% of the ring: ${GAP_TEXTS[kind]}`)
-    lines.push(...ranges.slice(0, PRINTED_RANGES).map(({ start, end }) => `  (${start}, ${end}]`))
+    pushAll(lines, ranges.slice(0, PRINTED_RANGES).map(({ start, end }) => `  (${start}, ${end}]`))
     if (ranges.length > PRINTED_RANGES) lines.push(`  and ${ranges.length - PRINTED_RANGES} more: see backup.json`)
   }
   const where = incompleteRanges.length === 0 ? "it" : "in all other ranges it"

@@ -2,6 +2,7 @@
 // Exit codes are nodetool's: 1 for wrong usage (a node that does not exist among it), 2 for what could not be done.
 import { resolve } from "node:path"
 import { Command, Option } from "commander"
+import { maxOf } from "../../data/arrays.ts"
 import { ipv4 } from "../address-option.ts"
 import { directoryPath } from "../path-option.ts"
 import type { JournalLine } from "./journal.ts"
@@ -87,7 +88,7 @@ async function fork(name: string, { data, into, firstAddress }: ForkOptions): Pr
   const { copySnapshot, freePlace } = await import("./cluster-copies.ts")
   const target = resolve(into ?? `${resolve(data)}-${name}`)
   const numbers = await copySnapshot(resolve(data), name, target)
-  const place = await freePlace(Math.max(...numbers))
+  const place = await freePlace(maxOf(numbers))
   const { start } = await import("./start.ts")
   process.exit(await start({ ...place, ...(firstAddress === undefined ? {} : { firstAddress }), nodes: numbers.length, data: target, empty: true, json: false, verbose: false, nodeArguments: [] }))
 }
@@ -110,8 +111,8 @@ async function showLogs(data: string, names: readonly string[], isFollowing: boo
 async function showStatus(data: string): Promise<void> {
   const { nodes } = (await ask(data, "GET", "/nodes")) as unknown as { nodes: readonly NodeReport[] }
   const places = nodes.map(({ address, nativePort }) => `${address}:${nativePort}`)
-  const nameWidth = Math.max(...nodes.map(({ name }) => name.length))
-  const placeWidth = Math.max(...places.map((place) => place.length))
+  const nameWidth = maxOf(nodes.map(({ name }) => name.length))
+  const placeWidth = maxOf(places.map((place) => place.length))
   nodes.forEach((node, index) => {
     process.stdout.write(`${node.name.padEnd(nameWidth)}  ${(places[index] as string).padEnd(placeWidth)}  ${stateText(node)}\n`)
   })

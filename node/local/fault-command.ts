@@ -1,4 +1,5 @@
 // `belvedere fault`: breaks a local cluster that runs in another terminal, and mends it. What can be said: faults/fault-words.ts.
+import { maxOf } from "../../data/arrays.ts"
 import { UsageError, ask, dataOf, run, tell } from "./cluster-command.ts"
 import { FAULT_USAGE } from "../faults/fault-words.ts"
 import type { FaultReport } from "./cluster-watch.ts"
@@ -37,7 +38,7 @@ async function showFaults(data: string): Promise<void> {
 
 function usage(): string {
   const lines = [...FAULT_USAGE, ...OTHERS]
-  const width = Math.max(...lines.map(([words]) => words.length))
+  const width = maxOf(lines.map(([words]) => words.length))
   return [
     "Usage: belvedere fault <words...> [--data <directory>]", "", "Breaks a local cluster that runs in another terminal. node1 is the first address.", "",
     ...lines.map(([words, what]) => `  ${words.padEnd(width)}  ${what}`), "",

@@ -2,6 +2,7 @@
 // Nodes get addresses of their own (127.0.0.1, .2, .3 …); where only 127.0.0.1 exists, one address and a port each.
 import { existsSync, readdirSync, rmSync } from "node:fs"
 import { createServer } from "node:net"
+import { maxOf } from "../../data/arrays.ts"
 import { DEFAULTS } from "../settings/config.ts"
 import { ClusterFaults } from "../faults/cluster-faults.ts"
 import { LocalNode, type NodeEnd } from "./local-node.ts"
@@ -67,7 +68,7 @@ export class LocalCluster {
   /** Lays the cluster out; starts nothing. */
   static async create(options: LocalClusterOptions): Promise<LocalCluster> {
     const first = options.firstAddress ?? "127.0.0.1"
-    const last = Math.max(options.nodes, ...membersIn(options.directory).slice(0, options.nodes))
+    const last = maxOf(membersIn(options.directory).slice(0, options.nodes), options.nodes)
     const ownAddresses = last === 1 || (await canBind(addressAfter(first, last - 1)))
     return new LocalCluster(options, ownAddresses)
   }

@@ -1,6 +1,7 @@
 // `belvedere watch`: a local cluster in the terminal, drawn anew every second: nodes, whom each one reaches, what it can serve, what it
 // is asked for and what it owes, what is broken, and what happened last.
 import { stripVTControlCharacters, styleText } from "node:util"
+import { maxOf, pushAll } from "../../data/arrays.ts"
 import { ask, run } from "./cluster-command.ts"
 import { type ClusterWatch, WATCHED_LEVELS, type WatchedNode } from "./cluster-watch.ts"
 import type { JournalLine } from "./journal.ts"
@@ -16,7 +17,7 @@ export async function runWatch(data: string, isOnce: boolean): Promise<void> {
     const isScreen = process.stdout.isTTY && !isOnce
     for (;;) {
       const watch = (await ask(data, "GET", `/watch?after=${events.at(-1)?.number ?? 0}`)) as unknown as ClusterWatch
-      events.push(...watch.events)
+      pushAll(events, watch.events)
       events.splice(0, events.length - MOST_EVENTS)
       const text = watchText(watch, before, events)
       // Each line is cleared behind its end, then what is left of a longer picture.
@@ -32,7 +33,7 @@ export async function runWatch(data: string, isOnce: boolean): Promise<void> {
 export function watchText(watch: ClusterWatch, before: ClusterWatch | null, events: readonly JournalLine[]): string {
   const header = ["", "", "serves", "requests/s", "hints", "view updates", "reaches"]
   const rows = watch.nodes.map((node) => rowOf(node, watch, before))
-  const widths = header.map((title, column) => Math.max(title.length, ...rows.map((row) => stripVTControlCharacters(row[column] as string).length)))
+  const widths = header.map((title, column) => maxOf(rows.map((row) => stripVTControlCharacters(row[column] as string).length), title.length))
   const line = (cells: readonly string[]): string => cells.map((cell, column) => cell + " ".repeat((widths[column] as number) - stripVTControlCharacters(cell).length)).join("  ").trimEnd()
   const broken = watch.faults.map(({ number, words }) => styleText("red", `${number ?? "-"}  ${words}`))
   const history = events.map(({ atMs, node, text }) => `${styleText("dim", new Date(atMs).toLocaleTimeString("en-GB"))}  ${node === null ? "" : `${node} `}${text}`)

@@ -1,6 +1,7 @@
 // What changed between two snapshots, as the events that clients register for.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { SchemaEvent, TopologyEvent } from "../../cql/request.ts"
+import { pushAll } from "../../data/arrays.ts"
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -17,7 +18,7 @@ export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
     else if (JSON.stringify([old.replication, old.durableWrites]) !== JSON.stringify([keyspace.replication, keyspace.durableWrites])) {
       events.push({ change: "UPDATED", target: "KEYSPACE", keyspace: name, name: "" })
     }
-    events.push(...differences(old, keyspace))
+    pushAll(events, differences(old, keyspace))
   }
   for (const name of before.schema.keyspaces.keys()) {
     if (!after.schema.keyspaces.has(name)) events.push({ change: "DROPPED", target: "KEYSPACE", keyspace: name, name: "" })
@@ -39,8 +40,8 @@ function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema):
   }
   compare("TYPE", old?.types ?? new Map(), keyspace.types)
   compare("TABLE", definitions(old, keyspace), definitions(keyspace, old))
-  events.push(...functionDifferences("FUNCTION", keyspace.name, old?.functions ?? [], keyspace.functions))
-  events.push(...functionDifferences("AGGREGATE", keyspace.name, old?.aggregates ?? [], keyspace.aggregates))
+  pushAll(events, functionDifferences("FUNCTION", keyspace.name, old?.functions ?? [], keyspace.functions))
+  pushAll(events, functionDifferences("AGGREGATE", keyspace.name, old?.aggregates ?? [], keyspace.aggregates))
   return events
 }
 

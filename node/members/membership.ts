@@ -2,6 +2,7 @@
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -40,7 +41,7 @@ export function readMembership(disk: Disk, directory: string): Membership | null
 function withVoter(state: MetadataState, leader: number): MetadataState {
   const clusterId = state.clusterId ?? state.nodes.find(({ node }) => node === leader)?.hostId
   assert(clusterId !== undefined, "the node that began the cluster is a member")
-  return { ...emptyState(state.clusterName), ...state, clusterId, voters: [leader], lastNode: Math.max(...state.nodes.map(({ node }) => node)) }
+  return { ...emptyState(state.clusterName), ...state, clusterId, voters: [leader], lastNode: maxOf(state.nodes.map(({ node }) => node)) }
 }
 
 /** Resolves once it is durable. */

@@ -3,6 +3,7 @@
 import { type LatencyHistogram, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
+import { pushAll } from "../../data/arrays.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { cachesRows, storedTablesOf, threadPoolsRows } from "../system-tables/figures-rows.ts"
 import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
@@ -39,7 +40,7 @@ export function nodeMetrics(parts: MetricsParts): Iterable<string> {
   const tables = storedTablesOf([...snapshot.schema.keyspaces.values()])
   const families = [...nodeFamilies(parts), ...clusterFamilies(parts), ...viewStatusFamilies(system)]
   if (system.activity !== null) {
-    families.push(...requestFamilies(parts, system.activity, tables), ...tableFamilies(system, system.activity, tables), ...workFamilies(system.activity), ...viewFamilies(system, system.activity))
+    pushAll(families, [...requestFamilies(parts, system.activity, tables), ...tableFamilies(system, system.activity, tables), ...workFamilies(system.activity), ...viewFamilies(system, system.activity)])
   }
   return metricsPieces(families, shared)
 }

@@ -1,7 +1,8 @@
 // Text as nodetool prints it.
+import { maxOf } from "../../data/arrays.ts"
 
 export function columns(rows: readonly (readonly string[])[], between = " "): string {
-  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => (row[column] as string).length)))
+  const widths = (rows[0] ?? []).map((_, column) => maxOf(rows.map((row) => (row[column] as string).length)))
   return rows.map((row) => row.map((cell, column) => cell.padEnd(widths[column] as number)).join(between).trimEnd()).join("\n")
 }
 

@@ -2,6 +2,7 @@
 import { type LatencyHistogram, type Spread, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { TableFigures } from "../../coordinator/requests/timed-store.ts"
+import { maxOf } from "../../data/arrays.ts"
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { UsageError } from "../admin/member-operations.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
@@ -70,7 +71,7 @@ function tableStats({ system, storage }: ReportParts, table: TableSchema): Repor
   const { reads, writes, rows, tombstones } = histogramsOf(system.activity, table)
   const plainBytes = sum((sstable) => sstable.plainBytes)
   return {
-    name: table.name, kind: table.kind, sstables: sstables.length, liveBytes: sum(({ bytes }) => bytes), largestSSTableBytes: Math.max(0, ...sstables.map(({ bytes }) => bytes)),
+    name: table.name, kind: table.kind, sstables: sstables.length, liveBytes: sum(({ bytes }) => bytes), largestSSTableBytes: maxOf(sstables.map(({ bytes }) => bytes), 0),
     snapshotBytes: snapshots.reduce((total, info) => total + storage.trueSize(info), 0),
     // Of bytes on the disk to bytes in it; null: nothing is on the disk.
     compressionRatio: plainBytes === 0 ? null : sum(({ bytes }) => bytes) / plainBytes,

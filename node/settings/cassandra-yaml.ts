@@ -6,6 +6,7 @@ import { dirname, join } from "node:path"
 import { parse } from "yaml"
 import { chosenCategories } from "../../coordinator/statements/audit.ts"
 import { GUARDRAIL_SETTINGS } from "../../coordinator/guardrails/guardrail-settings.ts"
+import { pushAll } from "../../data/arrays.ts"
 import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
 
 export interface YamlWords {
@@ -123,7 +124,7 @@ export function readCassandraYaml(path: string): YamlWords {
     const [setting, withUnit] = modern(given, value)
     const convert = SETTINGS[setting]
     try {
-      if (convert !== undefined) words.push(...(convert(withUnit, setting, settings as Section) ?? []))
+      if (convert !== undefined) pushAll(words, convert(withUnit, setting, settings as Section) ?? [])
       else if (ALWAYS[setting]?.includes(value) !== true) ignored.push(given)
     } catch (error) {
       throw new Error(`${path}: ${(error as Error).message}`)

@@ -1,5 +1,6 @@
 // Results as cqlsh prints them: columns to the right, texts bare at the top and quoted within collections.
 import { types } from "cassandra-driver"
+import { maxOf } from "../../data/arrays.ts"
 
 interface ColumnType {
   readonly code: number
@@ -10,7 +11,7 @@ const { dataTypes } = types
 
 export function resultText({ columns, rows }: { readonly columns: readonly { readonly name: string; readonly type: ColumnType }[]; readonly rows: readonly types.Row[] }): string {
   const cells = rows.map((row) => columns.map(({ name, type }) => valueText(row[name], type, false)))
-  const widths = columns.map(({ name }, index) => Math.max(name.length, ...cells.map((row) => (row[index] as string).length)))
+  const widths = columns.map(({ name }, index) => maxOf(cells.map((row) => (row[index] as string).length), name.length))
   const line = (texts: readonly string[], pad: (text: string, width: number) => string): string => ` ${texts.map((text, index) => pad(text, widths[index] as number)).join(" | ")}`.trimEnd()
   const lines = cells.map((row) => `${line(row, (text, width) => text.padStart(width))}\n`)
   return `\n${line(columns.map(({ name }) => name), (text, width) => text.padEnd(width))}\n${widths.map((width) => "-".repeat(width + 2)).join("+")}\n${lines.join("")}\n(${rows.length} rows)\n`

@@ -43,7 +43,7 @@ class RealTimer implements Timer {
  * then on, and its timestamps with it.
  */
 function offsetMs(): number {
-  return Math.max(...Array.from({ length: OFFSET_LOOKS }, () => Date.now() - performance.now()))
+  return Array.from({ length: OFFSET_LOOKS }, () => Date.now() - performance.now()).reduce((a, b) => Math.max(a, b))
 }
 
 export class RealClock implements Clock {

@@ -8,6 +8,7 @@
 //   - all disks were restored from copies that are older than its last write;
 //   - a statement on it was coordinated by a node with a wrong clock.
 // An exempt row may be absent, or hold any value that was ever written to it, but no other.
+import { maxOf } from "../../data/arrays.ts"
 
 /** Null: the row is absent. */
 export type Value = number | null
@@ -49,7 +50,7 @@ export class RowModel {
   }
 
   get lastWrittenMs(): number {
-    return Math.max(-Infinity, ...this.#versions.map(({ endedMs }) => endedMs))
+    return maxOf(this.#versions.map(({ endedMs }) => endedMs), -Infinity)
   }
   /** The value of the last acknowledged write. */
   get acknowledged(): Value {

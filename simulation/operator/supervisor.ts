@@ -8,6 +8,7 @@
 //   a member has no machine                       removenode
 //   half of the voters are lost                   forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
+import { minOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { JoinRefusedError } from "../../node/members/membership.ts"
 import { SupersededError } from "../../node/members/self-replacement.ts"
@@ -149,7 +150,7 @@ export class Supervisor {
   #noteQuorum(): void {
     const replication = this.#world.fleet.snapshot.replication("ks")
     const factors = [replication.factor, replication.readers?.factor ?? 0].filter((factor) => factor > 0)
-    this.#leastQuorum = Math.min(this.#leastQuorum, ...factors.map(quorum))
+    this.#leastQuorum = minOf(factors.map(quorum), this.#leastQuorum)
   }
 
   #isDue(what: string): boolean {

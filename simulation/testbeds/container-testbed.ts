@@ -160,11 +160,11 @@ export class ContainerTestbed implements Testbed {
       "BELVEDERE_TESTING=1", "CASSANDRA_DC=dc1", `CASSANDRA_LISTEN_ADDRESS=${node.address}`,
       `CASSANDRA_SEEDS=${this.#nodes.map(({ address }) => address).join(",")}`,
     ]
-    await engine(
+    await engineWith([
       "run", "--detach", "--name", node.id, "--network", this.#network, "--ip", node.address, "--cap-add", "NET_ADMIN",
       "--no-healthcheck", "--volume", `${node.id}:/var/lib/cassandra`, ...environment.flatMap((variable) => ["--env", variable]),
       this.#image, "--commitlog-sync", this.#knobs.sync, ...words, ...(faults === null ? [] : ["--faults", JSON.stringify(faults)]),
-    )
+    ])
     await eventually(this.time, async () => {
       const asked = fetch(`http://${node.address}:${node.adminPort}/ready`, { signal: AbortSignal.timeout(1000) })
       if (!(await asked.then(({ ok }) => ok, () => false))) throw new Error(`${node.name} does not become ready`)
@@ -200,7 +200,11 @@ function route(node: Container, verb: "add" | "del", address: string): Promise<s
   return engine("exec", "--user", "root", node.id, "ip", "route", verb, "blackhole", address)
 }
 
-async function engine(...words: readonly string[]): Promise<string> {
+function engine(...words: readonly string[]): Promise<string> {
+  return engineWith(words)
+}
+
+async function engineWith(words: readonly string[]): Promise<string> {
   const options = { timeout: 60_000, maxBuffer: 64 << 20 }
   return (await promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", words, options)).stdout
 }

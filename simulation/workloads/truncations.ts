@@ -7,6 +7,7 @@
 // A TRUNCATE of unknown outcome may happen at any later time: from then on law 2 says nothing, and the next round has a new table.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
+import { pushAll } from "../../data/arrays.ts"
 import { type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
 /** Nobody heard from the node that orders changes: the TRUNCATE may have happened, or still happen. */
@@ -79,7 +80,7 @@ export class Truncations implements Workload {
     const found = new Set(base.map(([id]) => Number(id)))
     const wrong = this.#back(found)
     const lost = this.#inserts.filter(({ id, begun, isAcknowledged }) => begun > this.#truncated.answered && isAcknowledged && !found.has(id))
-    if (!this.#isSpoiled) wrong.push(...lost.map(({ id }) => `row ${id}, begun after TRUNCATE had been answered, is missing`))
+    if (!this.#isSpoiled) pushAll(wrong, lost.map(({ id }) => `row ${id}, begun after TRUNCATE had been answered, is missing`))
     const rows = new Set(base.map((row) => row.join(" | ")))
     const viewRows = new Set(view.map((row) => row.join(" | ")))
     return { wrong, unfinished: differing(rows, viewRows).map((row) => `only in the ${rows.has(row) ? "base" : "view"}: ${row}`) }

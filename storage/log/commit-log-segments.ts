@@ -9,6 +9,7 @@
 // Spares do not outlive the process: the next one removes them.
 import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
+import { pushAll } from "../../data/arrays.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { isUsedUp } from "../directory/errors.ts"
 import { SEGMENT_HEADER_BYTES, type SegmentHeader, encodeSegmentHeader, segmentName, spareName } from "./commit-log-format.ts"
@@ -140,7 +141,7 @@ export class SegmentFiles {
     this.#disk.syncDirectory(this.#directory, (error) => {
       this.#isSyncing = false
       this.#resting = this.#resting.filter((path) => !resting.includes(path))
-      if (error === null) this.#spares.push(...resting)
+      if (error === null) pushAll(this.#spares, resting)
       else for (const path of resting) removeQuietly(this.#disk, path)
       this.#syncNames()
     })

@@ -11,6 +11,7 @@
 // clock (jobs, whose work goes on over many turns) slabs are never filled again, and the collector takes them.
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { pushAll } from "../../data/arrays.ts"
 import { BlockTable } from "./block-table.ts"
 import { CacheBudget, CacheShare, type SharingCache } from "./cache-budget.ts"
 
@@ -285,7 +286,7 @@ export class BlockCache implements SharingCache {
   }
 
   #rested(): void {
-    this.#free.push(...this.#resting)
+    pushAll(this.#free, this.#resting)
     this.#resting = []
   }
 }

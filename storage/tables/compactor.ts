@@ -14,6 +14,7 @@
 // INVARIANT: an SSTable is an input of one compaction at most.
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
+import { minOf } from "../../data/arrays.ts"
 import type { CompactionRecord, RunningCompaction } from "../../data/local-store.ts"
 import { toBigInt } from "../../data/timestamp.ts"
 import { FULL_RANGE } from "../../data/token.ts"
@@ -314,7 +315,7 @@ export class Compactor {
   #shareThroughput(): void {
     // An operator's compaction may be many tasks, of which the later ones wait for a thread. They get their share when another ends.
     const tasks = [...this.#running].slice(0, backgroundThreads(this.#state.options))
-    const smallest = Math.min(...tasks.map(({ bytes }) => bytes))
+    const smallest = minOf(tasks.map(({ bytes }) => bytes))
     const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
     const unit = this.limitBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
     for (const task of this.#running) task.control.bytesPerSecond = unit * weightOf(task)

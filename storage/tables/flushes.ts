@@ -8,6 +8,7 @@
 // it. One that fails is tried again until it succeeds, from the step that failed; writes wait when memtables are overfull
 // meanwhile, for a while (waiting-writes.ts).
 import type { Timer } from "../../runtime/clock.ts"
+import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { Maybe } from "../../runtime/pure.ts"
 import type { Background } from "./background.ts"
@@ -106,7 +107,7 @@ export class Flushes {
     const { log, options, tables } = this.#state
     // Flushes that are on their way shorten it already: more of them, each of a little memtable, would only fall behind.
     if (this.#background.isClosed || this.#queue.length > 0 || log.segmentCount * options.commitlogSegmentBytes <= options.commitlogTotalBytes) return
-    const oldest = Math.min(...[...tables.values()].map((table) => table.active.firstSegment))
+    const oldest = minOf([...tables.values()].map((table) => table.active.firstSegment))
     const holding = [...tables.values()].filter(({ active }) => active.firstSegment === oldest && !active.isEmpty)
     for (const table of holding.slice(0, MOST_AT_ONCE)) this.#flushQuietly(table)
   }

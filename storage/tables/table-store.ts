@@ -1,5 +1,6 @@
 // One table of one node: the memtable that takes writes, those being flushed, and the SSTables; newest first.
 import { type Buffer, assert } from "../../runtime/pure.ts"
+import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -129,7 +130,7 @@ export class TableStore {
   /** Throws all data away and returns the SSTables that were there, still open. */
   clear(): SSTable[] {
     const segments = [this.active, ...this.flushing].map(({ firstSegment }) => firstSegment)
-    this.#emptiedSegment = Math.min(this.#emptiedSegment, ...segments, ...this.withheld.all.map(({ position }) => position.segment))
+    this.#emptiedSegment = minOf([this.#emptiedSegment, ...segments, ...this.withheld.all.map(({ position }) => position.segment)])
     // A job may be reading one of these: the collector takes them.
     for (const memtable of this.flushing) this.#uncount(memtable)
     this.#space.bytes -= this.active.totalBytes

@@ -6,6 +6,7 @@
 // and has changed nothing.
 //
 // It never stops writers altogether: a compaction may run for hours, or fail for good on a damaged file.
+import { maxOf } from "../../data/arrays.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -51,7 +52,7 @@ export class WriteThrottle {
     this.#drain()
     if (behind > CALM_UP_TO) this.#behind.set(table.id, behind)
     else this.#behind.delete(table.id)
-    this.#worst = Math.max(0, ...this.#behind.values())
+    this.#worst = maxOf(this.#behind.values(), 0)
     this.isOn = this.#worst >= SLOW_FROM
     if (!this.isOn) this.#bytes = 0
     if (!wasSlowed && behind >= SLOW_FROM) this.#state.events.writesSlowed?.(table.schema, behind)
