@@ -114,9 +114,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     stamp: () => ({ ...endOf(metadata.state()), run: diskAge.run.id, age: diskAge.own }),
     canStore: () => storeHealth.canStore, pulse: () => metadata.pulse, hasWork: deps.hasWork,
   })
-  // A peer that is down has shown its level before this node's start, if it sent the id of a run.
-  const featureLevelOf = (node: number): number | null =>
-    heartbeats.featureLevelOf(node) ?? ((peerAges.savedOf(node)?.run ?? 0) === 0 ? null : FEATURE_LEVEL.operations)
+  const featureLevelOf = (node: number): number | null => heartbeats.featureLevelOf(node) ?? peerAges.featureLevelOf(node)
   const purgeLagSeconds = (): number => {
     const checkable = peers().filter((node) => featureLevelOf(node) !== FEATURE_LEVEL.none)
     const skews = checkable.flatMap((node) => clockSkew.skewMs(node) ?? [])

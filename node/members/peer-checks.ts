@@ -76,7 +76,7 @@ export class PeerChecks {
         this.#admit(from, 0)
         admittedUnchecked(from)
       }
-      ages.heard(from, 0, age)
+      ages.heard(from, 0, age, level)
       return true
     }
     if (isPastRun(checked, run)) return false
@@ -84,7 +84,7 @@ export class PeerChecks {
       if (checked.verdict !== null) return false
       if (!contradicts(metadata.state(), { epoch, term, timeline })) {
         // The run is durable on the peer's disk once the age has risen.
-        if (age > runOf(checked.hello).startAge) ages.heard(from, run, age)
+        if (age > runOf(checked.hello).startAge) ages.heard(from, run, age, level)
         return true
       }
     }
