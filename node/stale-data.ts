@@ -35,6 +35,8 @@ export class StaleDataWatch {
   #isServing = false
   #isActing = false
   #hasFailed = false
+  /** This class closed the clients' port. A port that the operator closed stays closed. */
+  #mustReopen = false
   /** The refusal that clients were sent away for, as it was logged. */
   #reason: string | null = null
 
@@ -58,7 +60,7 @@ export class StaleDataWatch {
       this.#parts.peerChecks.tick()
       this.#checkOwnMetadata()
       void this.#askMissing()
-      if (this.#parts.router.isFenced) this.#changed()
+      if (this.#parts.router.isFenced || this.#reason !== null) this.#changed()
     })
   }
   stop(): void {
@@ -119,7 +121,8 @@ export class StaleDataWatch {
       }
       // The disk may still be full. The next tick tries again.
       if (kindOfError(error) === "sharedState") throw error
-      if (!this.#hasFailed) parts.log.warn(`The node cannot replace itself yet. Make room if its disk is full: ${String(error)}`)
+      const what = refusal === null ? "resume service yet" : "replace itself yet. Make room if its disk is full"
+      if (!this.#hasFailed) parts.log.warn(`The node cannot ${what}: ${String(error)}`)
       this.#hasFailed = true
     }
     this.#isActing = false
@@ -131,6 +134,7 @@ export class StaleDataWatch {
     if (refusal.reason !== this.#reason) parts.log.error(`Stopping service to clients and to other nodes. ${refusal.reason}`)
     this.#reason = refusal.reason
     parts.isReady = false
+    this.#mustReopen ||= parts.isBinaryOpen
     await this.#clients.close()
     if (refusal.remedy === "replace") await this.#supersede(refusal)
   }
@@ -138,9 +142,10 @@ export class StaleDataWatch {
   async #resume(): Promise<void> {
     const parts = this.#parts
     if (this.#reason === null || parts.isDrained || parts.failures.stoppedBy !== null) return
+    if (this.#mustReopen) await this.#clients.open()
+    this.#mustReopen = false
     this.#reason = null
     parts.log.info("The other nodes accept this node's data directory: service resumes")
-    await this.#clients.open()
     parts.isReady = true
   }
 

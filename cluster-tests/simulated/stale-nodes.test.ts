@@ -1,6 +1,7 @@
 // A node whose data must not be used is refused whenever it first reaches a peer: an old copy, a removed node, and a
 // replica that was absent or could not store writes for longer than deletions are kept.
 import { expect, test, vi } from "vitest"
+import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
 import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
@@ -62,6 +63,42 @@ test("an old copy is noticed after its peers have restarted", async () => {
   await untilMembers(cluster, 3)
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual(["1 1"])
+})
+
+test("a peer that is down still counts as upgraded after a restart", async () => {
+  const { cluster, start } = await startOperated()
+  await cluster.sleep(12_000)
+  cluster.kill(3)
+  await cluster.wait(start(1))
+  expect(cluster.node(1).parts.featureLevelOf(3)).toBe(OWN_FEATURE_LEVEL)
+})
+
+/** Node 3 is refused while it runs, and accepted again. */
+async function refuseAndAccept(cluster: SimulatedCluster): Promise<void> {
+  const { admission } = cluster.node(3).parts
+  const refusal = vi.spyOn(admission, "refusal", "get").mockReturnValue({ why: "left", remedy: "wait", reason: "stale" })
+  admission.onChange()
+  await cluster.sleep(100)
+  expect(cluster.node(3).parts.isReady).toBe(false)
+  refusal.mockRestore()
+  await cluster.sleep(3000)
+}
+
+test("a node that is accepted again keeps a client port closed that the operator had closed", async () => {
+  const { cluster } = await startOperated()
+  await operate(cluster, 3, "disablebinary")
+  await refuseAndAccept(cluster)
+  expect(cluster.node(3).parts.isReady).toBe(true)
+  expect(cluster.node(3).parts.isBinaryOpen).toBe(false)
+})
+
+test("a node that is accepted again retries when its client port cannot be opened", async () => {
+  const { cluster } = await startOperated()
+  const inUse = Object.assign(new Error("listen EADDRINUSE"), { code: "EADDRINUSE" })
+  vi.spyOn(cluster.node(3).parts.ports.listener, "listen").mockRejectedValueOnce(inUse)
+  await refuseAndAccept(cluster)
+  expect(cluster.node(3).parts.isReady).toBe(true)
+  expect(cluster.node(3).parts.isBinaryOpen).toBe(true)
 })
 
 test("late messages of a node's previous process do not make it look down or stale", async () => {
