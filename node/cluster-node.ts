@@ -37,7 +37,7 @@ interface Running {
 }
 
 export class ClusterNode {
-  readonly #config: NodeConfig
+  #config: NodeConfig
   readonly #log: Log
   readonly #faults: FaultSwitch | null
   #running: Running | null = null
@@ -77,6 +77,8 @@ export class ClusterNode {
   }
 
   async #restart(): Promise<void> {
+    // --on-stale-data was a decision about the directory that has just been set aside, not about the new one.
+    this.#config = { ...this.#config, onStaleData: undefined }
     const admin = this.#running?.admin
     await this.#end()
     admin?.closeAllConnections()
@@ -152,7 +154,8 @@ function startAdmin(parts: NodeParts, faults: FaultSwitch | null, { histogram: e
     isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
     health: () => health(parts),
     testing: faults === null ? null : {
-      setFaults: (text) => faults.set(text), watch: () => watchNode(parts), findKey: (table, key) => findKey(parts, table, key), dataDirectory: config.dataDirectory,
+      setFaults: (text) => faults.set(text), applyFaultQuery: (query) => faults.applyQuery(query),
+      watch: () => watchNode(parts), findKey: (table, key) => findKey(parts, table, key), dataDirectory: config.dataDirectory,
     },
     operations: operationParts(parts),
     control: async (...request) => (await import("./controls/controls.ts")).runControl(parts, ...request),

@@ -113,6 +113,8 @@ function addStart(program: Command): void {
     .option("--listen-port <port>", "port between nodes", integer(1, 65535), DEFAULTS.listenPort)
     .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
     .option("--first-address <address>", "loopback address of the first node; the others follow it", ipv4, "127.0.0.1")
+    .option("--testing", "accept faults on the nodes' admin ports, as a local cluster always does")
+    .option("--exit-on-node-failure", "stop all nodes and exit with code 1 when a node exits unexpectedly", false)
     .option("--verbose", "print the nodes' logs to standard error", false)
     .action(async (nodeArguments: string[], options) => {
       // Not by exitCode: a driver that was loading the data set when Ctrl-C came would go on looking for its servers.
@@ -162,7 +164,7 @@ function addNode(program: Command): void {
     .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
     .option("--slow-query-timeout <ms>", "requests that take longer are in system_views.slow_queries; 0: none", integer(0, 3_600_000), DEFAULT_SLOW_QUERY_MS)
     .option("--activity-log <count>", "keep so many of the last statements in system_views.activity", integer(0, MAX_ACTIVITY), 0)
-    .option("--testing", "take faults on the admin port: PUT /faults", false)
+    .option("--testing", "take faults on the admin port: PUT /faults, POST /fault", false)
     .addOption(new Option("--faults <json>", "the faults to start with").hideHelp())
     .addOption(new Option("--log-level <level>", "least level of what is logged").choices(["DEBUG", "INFO", "WARN", "ERROR"]).default("INFO"))
     .action((options) => runNodes(options, program.args.slice(1)).catch((error: unknown) => command.error(`error: ${(error as Error).message}`)))

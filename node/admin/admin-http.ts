@@ -1,5 +1,6 @@
 // Admin HTTP: /ready (200 once clients are served), /health (a JSON object), /metrics (for Prometheus), POST /operations/VERB (operations.ts), and on
-// nodes started for testing PUT /faults (faults/node-faults.ts), GET /watch and /replicas (page/node-watch.ts), and a page at / (page/page-http.ts).
+// nodes started for testing PUT /faults (faults/node-faults.ts), POST /fault (faults/query-faults.ts), GET /watch and
+// /replicas (page/node-watch.ts), and a page at / (page/page-http.ts).
 import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
 import { hostname } from "node:os"
@@ -20,10 +21,14 @@ import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
 const MAX_BODY_BYTES = 64 * 1024 * 1024
 /** Asked many times a second. */
 const UNLOGGED = new Set(["repairprogress", "viewprogress", "backupread", "restorerows"])
+const KNOWN_PATHS = "/ready, /health, /metrics, /activity, /operations/VERB, /faults, /fault"
+const NOT_TESTING = "this node was not started for testing (--testing): it takes no faults"
 
 export interface TestingState {
   /** Throws an Error that says what is wrong with the text. */
   setFaults(text: string): void
+  /** Throws an Error that names the invalid parameter. */
+  applyFaultQuery(query: URLSearchParams): void
   watch(): NodeWatch
   /** Throws an Error for the user. */
   findKey(table: string, key: readonly string[] | string): KeyPlace
@@ -34,7 +39,7 @@ export interface AdminState {
   ready(): boolean
   /** What everything but /ready takes, as `authorization: Bearer TOKEN`. */
   readonly token: string | null
-  /** Without a token everything is open, or only /ready. */
+  /** Without a token: whether callers on other machines get more than /ready and /health. */
   readonly isOpen: boolean
   health(): Record<string, unknown>
   /** Null on nodes that were not started for testing. */
@@ -67,7 +72,7 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
   const url = new URL(request.url ?? "/", "http://localhost")
   // What a page asks of its cluster is judged there, by whose page it is (local-control.ts).
   const isJudgedElsewhere = state.testing !== null && state.token === null && url.pathname.startsWith("/cluster/")
-  const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : refusalOf(request, state)
+  const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : refusalOf(request, url.pathname, state)
   if (refusal !== null) return send(response, 403, { error: refusal })
   switch (url.pathname) {
     case "/ready":
@@ -83,21 +88,29 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
     }
     case "/faults":
       return takeFaults(request, response, state, log)
+    case "/fault":
+      return takeFaultQuery(url, request, response, state, log)
     default:
       if (state.testing !== null && answerTesting(url, request, response, state.testing)) return
       if (url.pathname.startsWith("/operations/")) return operate(url, request, response, state, log)
-      return send(response, 404, { error: "known paths: /ready, /health, /metrics, /activity, /operations/VERB, /faults" })
+      return send(response, 404, { error: `known paths: ${KNOWN_PATHS}` })
   }
 }
 
-function refusalOf({ headers }: IncomingMessage, { token, isOpen }: AdminState): string | null {
+function refusalOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen }: AdminState): string | null {
   // Browsers say for which page they ask: any but the node's own could be anybody's.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`) return "not for other web pages"
-  if (token === null && !isOpen) return "operations from elsewhere need a token: start the node with --admin-token-file"
+  const needsNoToken = isOpen || path === "/health" || isLoopbackCaller(socket.remoteAddress ?? "")
+  if (token === null && !needsNoToken) return "operations from elsewhere need a token: start the node with --admin-token-file"
   if (token === null) return isOwnName(headers.host ?? "localhost") ? null : "without a token the node is asked by its address"
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
+}
+
+/** A socket that listens on `::` reports IPv4 callers with the prefix `::ffff:`. */
+function isLoopbackCaller(address: string): boolean {
+  return address === "::1" || /^(::ffff:)?127\./.test(address)
 }
 
 /** Whoever owns another name can make it lead to loopback, and a browser then takes this port for a part of their site (DNS rebinding). */
@@ -136,13 +149,21 @@ function answerTesting(url: URL, request: IncomingMessage, response: ServerRespo
 }
 
 function takeFaults(request: IncomingMessage, response: ServerResponse, { testing }: AdminState, log: Log): void {
-  if (testing === null) return send(response, 403, { error: "this node was not started for testing (--testing): it takes no faults" })
+  if (testing === null) return send(response, 403, { error: NOT_TESTING })
   if (request.method !== "PUT") return send(response, 405, { error: "PUT" })
   text(request).then((body) => {
     testing.setFaults(body)
     log.info(`Faults: ${body}`)
     send(response, 200, { ok: true })
   }).catch((error: unknown) => send(response, 400, { error: (error as Error).message }))
+}
+
+function takeFaultQuery(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+  if (state.testing === null) return send(response, 403, { error: NOT_TESTING })
+  if (request.method !== "POST") return send(response, 405, { error: "POST" })
+  state.testing.applyFaultQuery(url.searchParams)
+  log.info(`Fault: ${url.searchParams.toString()}`)
+  send(response, 200, { ok: true })
 }
 
 function send(response: ServerResponse, status: number, body: object): void {

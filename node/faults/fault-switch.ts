@@ -2,21 +2,24 @@
 // that come later (the network, then the statements) begin with it.
 import type { RequestHandler } from "../../cql/request.ts"
 import { FaultyDisk } from "../../runtime/real/faulty-disk.ts"
-import type { LinkFault } from "../../runtime/real/link-faults.ts"
+import type { FaultsByAddress, LinkFault } from "../../runtime/real/link-faults.ts"
 import { MovableClock } from "../../runtime/real/movable-clock.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import type { ClaimAnswer, NodeWord } from "../local/local-node.ts"
 import { NO_FAULTS, type NodeFaults, readNodeFaults } from "./node-faults.ts"
+import { NO_QUERY_FAULTS, type QueryFaults, applyFaultQuery } from "./query-faults.ts"
 import { ReplyFaults, type ReplyFaultsParts } from "./reply-faults.ts"
 
 interface FaultyNetwork {
-  setFaults(faults: ReadonlyMap<string, LinkFault>): void
+  setFaults(faults: FaultsByAddress): void
+  peerAddress(node: number): { readonly address: string; readonly port: number } | null
 }
 
 export class FaultSwitch {
   readonly clock = new MovableClock()
   readonly disk = new FaultyDisk(new RealDisk())
   #faults: NodeFaults = NO_FAULTS
+  #queryFaults: QueryFaults = NO_QUERY_FAULTS
   #network: FaultyNetwork | null = null
   #replies: ReplyFaults | null = null
 
@@ -26,10 +29,18 @@ export class FaultSwitch {
     const { wallMs, advancedMs } = faults.clock
     if (advancedMs < this.clock.advancedMs) throw new Error(`time does not go back: ${this.clock.advancedMs} ms have passed already`)
     this.#faults = faults
+    this.#queryFaults = NO_QUERY_FAULTS
     this.clock.move(wallMs, advancedMs)
     this.disk.set(faults.disk)
     this.#strikeNetwork()
     this.#replies?.set(faults.replies)
+  }
+
+  /** Changes the faults of POST /fault, which last until the next `set`. An invalid query changes nothing. */
+  applyQuery(query: URLSearchParams): void {
+    this.#queryFaults = applyFaultQuery(this.#queryFaults, query)
+    this.disk.set([...this.#faults.disk, ...this.#queryFaults.disk])
+    this.#strikeNetwork()
   }
 
   network(network: FaultyNetwork): void {
@@ -45,7 +56,20 @@ export class FaultSwitch {
   }
 
   #strikeNetwork(): void {
-    this.#network?.setFaults(new Map(Object.entries(this.#faults.links)))
+    const byAddress = new Map(Object.entries(this.#faults.links))
+    this.#network?.setFaults({
+      size: byAddress.size + this.#queryFaults.links.size,
+      get: (place) => this.#queryFaultAt(place) ?? byAddress.get(place),
+    })
+  }
+
+  /** Node numbers are resolved at each lookup, because the node may join or change its address later. */
+  #queryFaultAt(place: string): LinkFault | undefined {
+    for (const [node, fault] of this.#queryFaults.links) {
+      const peer = this.#network?.peerAddress(node) ?? null
+      if (peer !== null && `${peer.address}:${peer.port}` === place) return fault
+    }
+    return undefined
   }
 }
 

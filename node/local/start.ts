@@ -1,6 +1,7 @@
 // `npm start`: a local cluster in the foreground; with the data set unless --empty. It outlives its nodes: one that ends is
 // reported and not started again by itself, and other terminals command the nodes (local-control.ts). It goes on without any
 // node, since somebody may have stopped them all to start them again. Ctrl-C, SIGTERM and SIGHUP drain and end all of it.
+// With --exit-on-node-failure, so does a node that exits without having been stopped or killed by a command.
 import { mkdirSync } from "node:fs"
 import { resolve } from "node:path"
 import { takeLockFile } from "../../runtime/real/lock-file.ts"
@@ -22,6 +23,7 @@ export interface StartOptions extends Partial<Layout> {
   readonly adminPort: number
   readonly firstAddress: string
   readonly verbose: boolean
+  readonly exitOnNodeFailure?: boolean
   /** Further words for every node's command line. */
   readonly nodeArguments: readonly string[]
 }
@@ -40,9 +42,11 @@ interface Run {
   readonly complain: Say
   /** Every node has been tried once. */
   areTried: boolean
+  /** Stops all nodes and makes `start` return 1. */
+  fail(): void
 }
 
-/** Resolves with the process's exit code once everything is stopped: 1 when nothing could be started. */
+/** Resolves with the process's exit code once everything is stopped: 1 when nothing could be started, or after `fail`. */
 export async function start(options: StartOptions): Promise<number> {
   // Who read the output may be gone: that does not concern the cluster.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
@@ -77,25 +81,24 @@ export async function start(options: StartOptions): Promise<number> {
       reportEnd(run, node, end)
     },
   })
-  const run: Run = { cluster, directory, options, say, complain, areTried: false }
   const stopping = new AbortController()
-  const stopped = new Promise<"stopped">((done) => {
-    const stop = (): void => {
-      stopping.abort()
-      // Ctrl-C reaches the nodes as well, and they must not be reported as having ended by themselves.
-      cluster.retire()
-      done("stopped")
-    }
-    onStopSignal(stop, () => void Promise.all(cluster.nodes.map((node) => node.kill())))
-  })
+  const { promise: stopped, resolve: setExitCode } = Promise.withResolvers<number>()
+  const stop = (exitCode: number): void => {
+    stopping.abort()
+    // Ctrl-C reaches the nodes as well, and they must not be reported as having ended by themselves.
+    cluster.retire()
+    setExitCode(exitCode)
+  }
+  const run: Run = { cluster, directory, options, say, complain, areTried: false, fail: () => stop(1) }
+  onStopSignal(() => stop(0), () => void Promise.all(cluster.nodes.map((node) => node.kill())))
   const control = await serveControl({ cluster, directory, logs, events, say })
   try {
     say(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
     const outcome = await Promise.race([stopped, bringUp(run, stopping.signal)])
     if (outcome === "nothing started") return 1
-    await stopped
+    const exitCode = await stopped
     say("Draining and stopping all nodes")
-    return 0
+    return exitCode
   } finally {
     control.close()
     await cluster.stop()
@@ -177,6 +180,10 @@ function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
   complain(`${node.name} ended by itself${endText(end)}`)
   if (end.lastLines.some((line) => line.includes("EADDRINUSE"))) {
     complain("Another program has its port, perhaps another cluster. --first-address 127.0.0.11 puts this one beside it; `start --help` lists the ports.")
+  }
+  if (run.options.exitOnNodeFailure === true) {
+    complain("Stopping the other nodes (--exit-on-node-failure)")
+    return run.fail()
   }
   // Before that it may be that there is no cluster to start it in.
   if (!run.areTried) return

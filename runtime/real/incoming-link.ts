@@ -102,7 +102,9 @@ export class IncomingLink {
     const peer = this.#peer
     if (peer === null) return this.#shakeHands(bytes)
     const { faults, clock } = this.#options
-    if (faults.of(peer.address, peer.port)?.losesReceived === true) return
+    const fault = faults.of(peer.address, peer.port)
+    if (fault?.losesReceived === true) return
+    if (fault?.receiveDelayMs) return this.#deliverLater(peer, Buffer.from(bytes), fault.receiveDelayMs)
     if (this.#turnBytes === 0) clock.atTurnEnd(this.#endTurn)
     this.#turnBytes += bytes.length
     this.#deliver(peer, bytes)
@@ -133,6 +135,14 @@ export class IncomingLink {
   #refuse(reason: string): void {
     this.#options.refused(reason)
     this.#socket.close(REFUSED, reason.slice(0, 100))
+  }
+
+  #deliverLater(peer: Handshake, bytes: Buffer, delayMs: number): void {
+    const { faults, clock } = this.#options
+    clock.after(delayMs, () => {
+      const isOpen = this.#socket.readyState === this.#socket.OPEN
+      if (isOpen && faults.of(peer.address, peer.port)?.losesReceived !== true) this.#deliver(peer, bytes)
+    })
   }
 
   #deliver(peer: Handshake, bytes: Buffer): void {

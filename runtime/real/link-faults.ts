@@ -6,6 +6,7 @@
 //   both            no new connection comes about either, in whichever direction
 //   delayMs         what is sent there is held back so long, give or take up to `jitterMs`: it may overtake what went before
 //   dropShare       of all messages that are sent there this part is lost, at random
+//   receiveDelayMs  what comes from there is delayed by that long
 export interface LinkFault {
   readonly losesSent: boolean
   readonly losesReceived: boolean
@@ -13,15 +14,19 @@ export interface LinkFault {
   readonly jitterMs: number
   /** From 0 to 1. */
   readonly dropShare: number
+  readonly receiveDelayMs?: number
 }
+
+/** Looks up the fault of the link to an "address:port". */
+export type FaultsByAddress = Pick<ReadonlyMap<string, LinkFault>, "size" | "get">
 
 export const NO_LINK_FAULT: LinkFault = { losesSent: false, losesReceived: false, delayMs: 0, jitterMs: 0, dropShare: 0 }
 
 export class LinkFaults {
-  #byPlace: ReadonlyMap<string, LinkFault> | null = null
+  #byPlace: FaultsByAddress | null = null
 
   /** These and no others from now on, by "address:port". */
-  set(faults: ReadonlyMap<string, LinkFault>): void {
+  set(faults: FaultsByAddress): void {
     this.#byPlace = faults.size === 0 ? null : faults
   }
 

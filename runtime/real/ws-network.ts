@@ -21,7 +21,7 @@ import { assert } from "../pure.ts"
 import { type LinkSecurity, NONCE_HEADER, OPEN_LINKS, PROOF_HEADER, isProof, newNonce, proofOf } from "./cluster-secret.ts"
 import type { TlsFiles } from "./tls-files.ts"
 import { type IncomingFigures, IncomingLink } from "./incoming-link.ts"
-import { type LinkFault, LinkFaults } from "./link-faults.ts"
+import { type FaultsByAddress, LinkFaults } from "./link-faults.ts"
 import { FrameError, frameOf, MAX_FRAME_SIZE, readFrame } from "./network-frame.ts"
 import type { Handshake } from "./network-handshake.ts"
 import { type OutgoingFigures, OutgoingLink } from "./outgoing-link.ts"
@@ -232,7 +232,7 @@ export class WsNetwork implements NodeNetwork {
   }
 
   /** These faults and no others, by the "address:port" of the peers. Tests only. */
-  setFaults(faults: ReadonlyMap<string, LinkFault>): void {
+  setFaults(faults: FaultsByAddress): void {
     assert(this.#options.isTesting, "faults only on nodes started for testing")
     this.#faults.set(faults)
     // Whoever was cut off does not wait for the next attempt.
