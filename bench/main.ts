@@ -3,6 +3,7 @@
 const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<unknown>>> = {
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),
+  growth: async (args) => (await import("./growth.ts")).benchGrowth(args),
   join: async (args) => (await import("./join.ts")).benchJoin(args),
   node: async (args) => (await import("./node.ts")).benchNode(args),
   peers: async (args) => (await import("./peers.ts")).benchPeers(args),

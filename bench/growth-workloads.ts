@@ -1,0 +1,138 @@
+// The rows of the growth table (growth.ts). In each, input and result are proportional to N, so the work should be too.
+import assert from "node:assert/strict"
+import { IndexSweeper } from "../coordinator/indexes/index-sweeper.ts"
+import type { SimulatedCluster } from "../simulation/cluster.ts"
+import type { ClientResult, SimulatedClient } from "../simulation/simulated-client.ts"
+import { int32 } from "./cql-connection.ts"
+
+/** One simulated node with the empty keyspace `ks`. */
+export interface GrowthNode {
+  readonly cluster: SimulatedCluster
+  readonly client: SimulatedClient
+  query(text: string): Promise<ClientResult>
+}
+
+export interface GrowthWorkload {
+  readonly name: string
+  /** N. */
+  readonly size: number
+  /** Creates the schema and the data, and returns the work to measure. */
+  prepare(node: GrowthNode, size: number): Promise<() => Promise<unknown>>
+}
+
+const ROWS_TABLE = "CREATE TABLE ks.t (p int, c int, v int, l list<int>, PRIMARY KEY (p, c))"
+const SET_TABLE = "CREATE TABLE ks.t (p int PRIMARY KEY, g int, s set<int>)"
+
+export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
+  {
+    name: "IN as a filter: N values, N rows",
+    size: 1000,
+    async prepare({ query }, size) {
+      await query(ROWS_TABLE)
+      await query(batch(size, (i) => `INSERT INTO ks.t (p, c, v) VALUES (1, ${i}, ${-i})`))
+      const select = `SELECT c FROM ks.t WHERE p = 1 AND v IN (${list(size, String)}) ALLOW FILTERING`
+      return async () => assert.equal((await query(select)).rows.length, 1)
+    },
+  },
+  {
+    name: "a batch of N appends to one row",
+    size: 2000,
+    async prepare({ query }, size) {
+      await query(ROWS_TABLE)
+      return () => query(batch(size, (i) => `UPDATE ks.t SET l = l + [${i}] WHERE p = 1 AND c = 1`))
+    },
+  },
+  { name: "N single appends to a set", size: 2000, prepare: (node, size) => appends(node, size, false) },
+  { name: "N single appends to a set under a view", size: 300, prepare: (node, size) => appends(node, size, true) },
+  {
+    // One below a power of two is the worst case for a list that is compacted whenever it doubles.
+    name: "N repeats of a range deletion among 511 or 4,095 others",
+    size: 26,
+    async prepare(node, size) {
+      await node.query(ROWS_TABLE)
+      const remove = await prepared(node, "DELETE FROM ks.t WHERE p = 1 AND c >= ? AND c < ?")
+      for (let i = 0; i < 2 ** Math.floor(Math.log2(20 * size)) - 1; i++) await remove(4 * i, 4 * i + 2)
+      return () => repeat(size, () => remove(0, 2))
+    },
+  },
+  {
+    name: "a batch of N nested range deletions, then a read",
+    size: 2000,
+    async prepare({ query }, size) {
+      await query(ROWS_TABLE)
+      const remove = (i: number): string => `DELETE FROM ks.t USING TIMESTAMP ${size - i} WHERE p = 1 AND c > ${i}`
+      return () => query(batch(size, remove)).then(() => query("SELECT * FROM ks.t WHERE p = 1"))
+    },
+  },
+  {
+    name: "a filter on N columns",
+    size: 300,
+    async prepare({ query }, size) {
+      await query(wideTable(size))
+      await query(`INSERT INTO ks.t (p, ${list(size, (i) => `c${i}`)}) VALUES (1, ${list(size, String)})`)
+      const select = `SELECT p FROM ks.t WHERE ${list(size, (i) => `c${i} = ${i}`, " AND ")} ALLOW FILTERING`
+      return async () => assert.equal((await query(select)).rows.length, 1)
+    },
+  },
+  {
+    name: "CREATE MATERIALIZED VIEW with N columns",
+    size: 300,
+    async prepare({ query }, size) {
+      await query(wideTable(size))
+      return () => query(`CREATE MATERIALIZED VIEW ks.v AS SELECT p, ${list(size, (i) => `c${i}`)} FROM ks.t
+        WHERE c0 IS NOT NULL AND p IS NOT NULL PRIMARY KEY (c0, p)`)
+    },
+  },
+  {
+    name: "the index sweep over a set of N elements",
+    size: 200,
+    async prepare({ cluster, query }, size) {
+      await query(SET_TABLE)
+      await query("CREATE INDEX ON ks.t (s)")
+      await query(`INSERT INTO ks.t (p, s) VALUES (1, {${list(size, String)}})`)
+      await query("UPDATE ks.t SET s = s - {0} WHERE p = 1")
+      await cluster.sleep(5000)
+      const { store, metadata, process: { clock } } = cluster.node(1)
+      const sweeper = new IndexSweeper({ store: () => store, metadata, clock, log: assert.fail, minGrowthBytes: 0 })
+      return async () => assert.equal(await cluster.wait(sweeper.sweep()), 1)
+    },
+  },
+]
+
+async function appends(node: GrowthNode, size: number, hasView: boolean): Promise<() => Promise<void>> {
+  await node.query(SET_TABLE)
+  if (hasView) {
+    await node.query(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t
+      WHERE g IS NOT NULL AND p IS NOT NULL PRIMARY KEY (g, p)`)
+    await node.query("WAIT FOR VIEW ks.v")
+  }
+  await node.query("INSERT INTO ks.t (p, g) VALUES (1, 1)")
+  const append = await prepared(node, "UPDATE ks.t SET s = s + {?} WHERE p = 1")
+  return async () => {
+    await repeat(size, append)
+    if (hasView) await node.query("WAIT FOR VIEW ks.v")
+  }
+}
+
+/** Prepares a statement whose bind variables are ints. */
+async function prepared(node: GrowthNode, text: string): Promise<(...values: number[]) => Promise<unknown>> {
+  const { cluster, client } = node
+  const { id } = (await cluster.wait(client.prepare(text))).prepared!
+  return (...values) => cluster.wait(client.execute(id, { values: values.map(int32) }))
+}
+
+async function repeat(count: number, work: (index: number) => Promise<unknown>): Promise<void> {
+  for (let index = 0; index < count; index++) await work(index)
+}
+
+function list(count: number, item: (index: number) => string, separator: string = ", "): string {
+  return Array.from({ length: count }, (_, index) => item(index)).join(separator)
+}
+
+function batch(count: number, statement: (index: number) => string): string {
+  return `BEGIN UNLOGGED BATCH ${list(count, statement, "; ")} APPLY BATCH`
+}
+
+function wideTable(columns: number): string {
+  return `CREATE TABLE ks.t (p int PRIMARY KEY, ${list(columns, (i) => `c${i} int`)})`
+}

@@ -1,0 +1,62 @@
+// `npm run bench -- growth [--only PATTERN] [--scale FACTOR]`: CPU time of each workload at size N and at 10 N.
+//
+//   --only   runs the workloads whose name matches the regular expression
+//   --scale  multiplies every N
+//
+// Linear work gives a ratio of about 10, and quadratic work up to 100. The exit code is 1 if a ratio exceeds MAX_RATIO.
+// Each measurement uses a new simulated node in this process, so it counts no sockets, disks or waiting.
+import { parseArgs } from "node:util"
+import { JOBS } from "../cluster-tests/simulated/members.ts"
+import { SimulatedCluster } from "../simulation/cluster.ts"
+import { GROWTH_WORKLOADS, type GrowthNode, type GrowthWorkload } from "./growth-workloads.ts"
+import { printTable } from "./report.ts"
+
+const MAX_RATIO = 15
+const ROUNDS = 3
+/** A size is not measured again once it has used this much CPU time. */
+const BUDGET_MS = 3000
+
+export async function benchGrowth(args: readonly string[]): Promise<void> {
+  const options = { only: { type: "string", default: "" }, scale: { type: "string", default: "1" } } as const
+  const { only, scale } = parseArgs({ args: [...args], options }).values
+  const chosen = GROWTH_WORKLOADS.filter(({ name }) => new RegExp(only, "i").test(name))
+  if (chosen.length === 0) {
+    throw new Error(`no workload matches ${only}; there are:\n${GROWTH_WORKLOADS.map(({ name }) => name).join("\n")}`)
+  }
+  if (!(Number(scale) > 0)) throw new Error(`--scale must be a positive number, not ${scale}`)
+  const rows = []
+  for (const workload of chosen) {
+    const size = Math.ceil(workload.size * Number(scale))
+    // The large size runs first and warms up the compiler, which would otherwise inflate the small one and hide growth.
+    const largeMs = await bestCpuMs(workload, 10 * size)
+    const smallMs = await bestCpuMs(workload, size)
+    const ratio = largeMs / smallMs
+    const row = { workload: workload.name, N: String(size), "ms at N": smallMs, "ms at 10 N": largeMs, ratio }
+    console.log(JSON.stringify(row))
+    rows.push(row)
+  }
+  printTable(rows)
+  if (rows.some(({ ratio }) => ratio > MAX_RATIO)) process.exitCode = 1
+}
+
+async function bestCpuMs(workload: GrowthWorkload, size: number): Promise<number> {
+  let bestMs = Infinity
+  for (let round = 0, spentMs = 0; round < ROUNDS && spentMs < BUDGET_MS; round++) {
+    const measured = await workload.prepare(await startNode(), size)
+    const before = process.threadCpuUsage()
+    await measured()
+    const { user, system } = process.threadCpuUsage(before)
+    const cpuMs = (user + system) / 1000
+    bestMs = Math.min(bestMs, cpuMs)
+    spentMs += cpuMs
+  }
+  return bestMs
+}
+
+async function startNode(): Promise<GrowthNode> {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, simulation: JOBS, warned: () => undefined })
+  const client = cluster.client(1)
+  const query: GrowthNode["query"] = (text) => cluster.wait(client.query(text))
+  await query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  return { cluster, client, query }
+}
