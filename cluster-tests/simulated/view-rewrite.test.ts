@@ -104,3 +104,40 @@ test("each request decides by its values, level and page and by the view's state
   await alter("synchronous_updates = false AND refresh = 'on_demand'")
   expect((await ask(1)).told).toMatch(/not refreshed immediately/)
 })
+
+test("a query that its table can answer is rewritten only when the view reads no more, in the same order", async () => {
+  const cluster = await start(1, 1)
+  await intRows(cluster, "CREATE TABLE k.t (p int, c int, a int, b int, s text, PRIMARY KEY (p, c))")
+  const isRewritten = async (viewKey: string, where: string): Promise<boolean> => {
+    const definition = `SELECT * FROM k.t PRIMARY KEY (${viewKey}) WITH query_rewrite = true`
+    await intRows(cluster, `CREATE MATERIALIZED VIEW k.v AS ${definition}`)
+    await delivered(cluster)
+    await intRows(cluster, `SELECT * FROM k.t WHERE ${where} ALLOW FILTERING`, ONE)
+    const view = cluster.state.schema.keyspaces.flatMap(({ tables }) => tables).find(({ name }) => name === "v")!
+    const wasRead = cluster.node(1).parts.executor.latencies.of(view.id) !== null
+    await intRows(cluster, "DROP MATERIALIZED VIEW k.v")
+    return wasRead
+  }
+  const many = Array.from({ length: 40 }, (_, index) => index).join()
+  const cases: [viewKey: string, where: string, expected: boolean][] = [
+    ["a, p, c", "a = 1", true],
+    ["a, p, c", "a IN (1, 2) AND p = 1 AND c = 1", false],
+    ["a, p, c", "a = 1 AND p = 1 AND c > 0 ORDER BY c DESC LIMIT 1", true],
+    ["a, b, p, c", "a = 1 AND b > 0 AND c = 1", false],
+    ["a, c, b, p", "a = 1 AND b > 0 AND c = 1", true],
+    // Single rows, and partitions that the view would have to filter for.
+    ["a, p, c", "p = 1 AND c = 1 AND a = 1", false],
+    ["a, b, p, c", "p = 1 AND c = 1 AND a = 1 AND b > 0", false],
+    ["a, c, p", "p = 1 AND a = 1", false],
+    // The rows of a partition would be apart, or in another order.
+    ["a, c, p", "a = 1", false],
+    ["a, p, b, c", "a = 1 AND b > 0", false],
+    // The view lacks rows whose text is too long for a key.
+    ["a, c, s, p", "a = 1 AND c = 1 AND s > 'a'", false],
+    ["(a, b), c, p", "a IN (1, 2) AND b IN (1, 2) AND c = 1", true],
+    ["(a, b), c, p", `a IN (${many}) AND b IN (${many}) AND c = 1`, false],
+  ]
+  const found = []
+  for (const [viewKey, where] of cases) found.push([viewKey, where, await isRewritten(viewKey, where)])
+  expect(found).toEqual(cases)
+})

@@ -157,7 +157,7 @@ export class EntryCounter {
         into.states[index]?.add(values)
       }
     } catch {
-      // A division by zero, say. A write must not fail for it. Readers scan the group then, and meet the same error.
+      // A division by zero, say. A write must not fail for it. Readers then scan the group.
       into.failures++
     }
   }

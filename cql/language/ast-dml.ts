@@ -30,6 +30,10 @@ export interface SelectStatement {
   readonly having?: readonly GroupCondition[]
   /** Set by query rewrite, not by the parser: WHERE names one group of a view, which has a row also when it is empty. */
   readonly isTotal?: boolean
+  /**
+   * Set by query rewrite: the expressions of the view's definition stand for the query's own, and fail as those would.
+   */
+  readonly isRewritten?: true
   readonly orderBy: readonly Ordering[]
   readonly perPartitionLimit: Term | null
   readonly limit: Term | null

@@ -33,6 +33,8 @@ export interface GroupsSelect {
   readonly operands: readonly Selectable[]
   /** Null: each group is a row of the result. */
   readonly across: AcrossGroups | null
+  /** The nodes of `statement`, `having` and `operands` that give null where they fail. */
+  readonly viewNodes: ReadonlySet<Selectable> | undefined
 }
 
 /** REQUIRES: `table` is such a view. Throws InvalidRequestError, as if the groups were rows. */
@@ -56,7 +58,11 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
   // As its query, a view of the whole table has a row when the table has none. An aggregate makes it one row whatever is selected.
   const isTotal = asked.isTotal ?? (isWhole && asked.perPartitionLimit === null)
-  if (isTotal) operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
+  // A rewritten query has its own, and must not fail because of another.
+  const isRewritten = asked.isRewritten === true
+  if (isTotal && !isRewritten) {
+    operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
+  }
   const own = across?.columns.map(selectorOf) ?? asked.selectors ?? shown.columns.map(selectorOf)
   return {
     statement: {
@@ -68,6 +74,7 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
       })),
     },
     having, operands, across,
+    viewNodes: isRewritten ? undefined : definition.nodes,
     filters: groupFilters(shown, { ...asked, where: conditions }, slotOf, context),
   }
 }

@@ -34,7 +34,7 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   const table = join === null ? stored : shownTable(stored)
   const groups = table.view?.groups === undefined ? null : selectOfGroups(asked, table, context)
   const statement = groups?.statement ?? asked
-  const termContext: TermContext = { ...context, table }
+  const termContext: TermContext = { ...context, table, viewNodes: groups?.viewNodes }
   const having = groups?.having ?? havingOf(asked)
   const selectionOf = (): Selection => compileSelection(table, statement, termContext, [...having.map(({ operand }) => operand), ...(groups?.operands ?? [])])
   // Cassandra looks at the selection before WHERE only where it could be one of static columns.

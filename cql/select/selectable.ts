@@ -18,6 +18,7 @@ import { resolveFunction } from "../functions/registry.ts"
 import type { FunctionNode, Selectable, Term, TypeHintNode } from "../language/ast-terms.ts"
 import { compileTerm, constantTerm } from "../statements/compile-term.ts"
 import type { BoundValues } from "../request.ts"
+import { nullOnFailure } from "./failing-expressions.ts"
 import { elementExpression, fieldExpression, sliceExpression } from "./selectable-parts.ts"
 import { cellAttributeExpression } from "./selectable-cells.ts"
 import type { AggregateCall, Expression, Scope } from "./select-expression.ts"
@@ -66,6 +67,11 @@ export class SelectableCompiler {
 
   /** Throws InvalidRequestError. */
   compile(node: Selectable): Expression {
+    const expression = this.#compile(node)
+    return this.#context.viewNodes?.has(node) === true ? nullOnFailure(expression) : expression
+  }
+
+  #compile(node: Selectable): Expression {
     switch (node.kind) {
       case "column":
         return this.column(columnNamed(this.#table, node.name))

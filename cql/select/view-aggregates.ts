@@ -30,6 +30,8 @@ interface GroupsDefinition {
   readonly selectors: ReadonlyMap<string, Selectable>
   /** Without aliases. */
   readonly having: readonly GroupCondition[]
+  /** Every node of `selectors` and of the operands of `having`, except columns. */
+  readonly nodes: ReadonlySet<Selectable>
 }
 
 const definitions = new WeakMap<ViewGroups, GroupsDefinition>()
@@ -44,7 +46,10 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
     const selectors = (statement.selectors as readonly Selector[])
       .map((selector, index) => ({ ...selector, alias: (groups.columns[index] as ColumnDescriptor).name }))
     const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
-    definition = { statement, selectors: byName, having: havingOf({ ...statement, selectors }) }
+    const conditions = havingOf({ ...statement, selectors })
+    const nodes = [...byName.values(), ...conditions.map(({ operand }) => operand)].flatMap(nodesIn)
+    const computing = new Set(nodes.filter(({ kind }) => kind !== "column"))
+    definition = { statement, selectors: byName, having: conditions, nodes: computing }
     definitions.set(groups, definition)
   }
   return definition

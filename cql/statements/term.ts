@@ -5,6 +5,7 @@ import type { Schema, TableSchema } from "../../data/schema.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
+import type { Selectable } from "../language/ast-terms.ts"
 import type { BindVariables } from "./bind-variables.ts"
 
 /** A variable that the client left unset. */
@@ -35,6 +36,8 @@ export interface CompileContext {
 /** What compiling a term needs: `table` for token(), and the keyspace in which user types are looked up. */
 export interface TermContext extends CompileContext {
   readonly table: TableSchema | null
+  /** The nodes of a selection that come from the definition of a view. They give null where they fail. */
+  readonly viewNodes?: ReadonlySet<Selectable> | undefined
 }
 
 /** A receiver that is no column: `[limit]`, `in(k)`, `value(m)`. */

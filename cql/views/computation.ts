@@ -6,9 +6,10 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { InvalidRequestError, RequestError } from "../errors.ts"
+import { InvalidRequestError } from "../errors.ts"
 import { isNative, mayChange } from "../functions/registry.ts"
 import type { Selectable } from "../language/ast-terms.ts"
+import { isEvaluationFailure } from "../select/failing-expressions.ts"
 import type { Expression, Scope } from "../select/select-expression.ts"
 import { SelectableCompiler } from "../select/selectable.ts"
 import { BindVariables, NO_VALUES } from "../statements/bind-variables.ts"
@@ -91,8 +92,8 @@ function newEvaluator(table: TableSchema, { text, sources }: Computation): Evalu
       const value = expression.evaluate({ row, terms, aggregates: [], nowSeconds: 0 })
       return value === null ? null : Buffer.from(value)
     } catch (error) {
-      // A division by zero must fail neither the write nor the reads of other rows. RangeError: a number beyond BigInt.
-      if (error instanceof RequestError || error instanceof RangeError) return null
+      // A division by zero must fail neither the write nor the reads of other rows.
+      if (isEvaluationFailure(error)) return null
       throw error
     }
   }

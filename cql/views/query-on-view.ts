@@ -1,4 +1,5 @@
 // A SELECT on a table as the SELECT on one of its views that has the same rows, as far as the text of both can tell.
+import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnId, ColumnSchema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
@@ -7,7 +8,7 @@ import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { bareColumns, hasAggregate } from "../select/select-having.ts"
-import { columnNode, expressionCql, parseExpression, replaceNodes } from "./expression-tree.ts"
+import { columnNode, columnsIn, expressionCql, nodesIn, parseExpression, replaceNodes } from "./expression-tree.ts"
 import { overBase } from "./view-source.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
@@ -27,7 +28,7 @@ export interface QueryOnView {
 /** Null: the view lacks rows or columns, or no partition of it is named. The result may yet fail to compile. */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
-  if (!hasAllRows(query, base, view)) return null
+  if (!hasAllRows(query, base, view) || !keepsTokens(query, base, view)) return null
   const shown = shownAs(base, view)
   let isComplete = true
   const inView = (expression: Selectable): Selectable => replaceNodes(expression, (node) => {
@@ -66,17 +67,31 @@ function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boo
   if (base.statics.length > 0 && compared.every(({ kind }) => kind === "partition_key")) return false
   // A filter finds 1.50 by 1.5; a partition key, here or in the table, does not.
   const goesByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
-    keyFormOf(type) !== null && typeName(type) !== "boolean" &&
-    (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
+    hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
   return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes)
+}
+
+/** Whether equal values of the type may have different bytes, as 1.5 and 1.50 do. */
+export function hasEqualForms(type: CqlType): boolean {
+  return keyFormOf(type) !== null && typeName(type) !== "boolean"
+}
+
+/** token() takes the types of the partition key of the table that is read, so it is another function on most views. */
+function keepsTokens({ selectors, where, limit }: Query, base: TableSchema, view: TableSchema): boolean {
+  const types = ({ partitionKey }: TableSchema): string => partitionKey.map(({ type }) => typeName(type)).join()
+  if (types(base) === types(view)) return true
+  // The walk visits the terms of relations as it does those of expressions.
+  const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
+  return !nodes.some((node) => node.kind === "function" && node.name.name === "token")
 }
 
 /** The view's columns by what they are of the table, as CQL. Computed values are not among them: they hide errors. */
 function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, string> {
   const selectors = view.view?.groups?.selectors
-  return new Map(shownTable(view).columns.filter(({ computed }) => computed === undefined).map(({ id, name }) => {
+  const isStored = (name: string): boolean => view.columnByName.get(name)?.computed === undefined
+  return new Map(shownTable(view).columns.flatMap(({ id, name }) => {
     const expression = selectors === undefined ? columnNode(name) : parseExpression(selectors[id] as string)
-    return [expressionCql(overBase(expression, view, base)), name]
+    return columnsIn(expression).every(isStored) ? [[expressionCql(overBase(expression, view, base)), name]] : []
   }))
 }
 
@@ -93,13 +108,13 @@ function ofGroups(query: Query, view: TableSchema): Query | null {
   const grouped = query.groupBy.map((node) => (node.kind === "column" ? node.name : ""))
   const fixed = query.where.filter(isEquality).map(({ column }) => column)
   if (!grouped.every((name) => key.includes(name)) || !key.every((name) => grouped.includes(name) || fixed.includes(name))) return null
-  return { ...query, groupBy: [], isTotal: grouped.length === 0 }
+  return { ...query, groupBy: [], isRewritten: true, isTotal: grouped.length === 0 }
 }
 
 function isComparison({ kind }: Relation): boolean {
   return kind === "comparison" || kind === "in"
 }
 
-function isEquality(relation: Relation): boolean {
+export function isEquality(relation: Relation): boolean {
   return relation.kind === "comparison" && relation.operator === "="
 }

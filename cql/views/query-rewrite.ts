@@ -1,14 +1,18 @@
 // Query rewrite: a SELECT on a table that would filter or aggregate is answered from a view with query_rewrite = true.
 //
 // 1. When it is compiled, it gets a plan for each view that could answer it. Variables and result columns stay the table's.
+//    A query that the table can answer itself gets only the plans that rewrite-safety.ts accepts.
 // 2. Each request takes the first of them that its values, its consistency level and the view's state allow.
 // 3. Else it runs on the table, or is refused as it would be without views.
+import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
-import { InvalidRequestError } from "../errors.ts"
+import { InvalidRequestError, RequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { ViewRewrite } from "../plan.ts"
+import type { BoundValues } from "../request.ts"
+import type { SelectDefinition } from "../select/select-definition.ts"
 import { SelectPlan } from "../select/select-plan.ts"
 import { compileSelect } from "../select/select.ts"
 import { compileSelection } from "../select/selection.ts"
@@ -16,8 +20,25 @@ import { BindVariables, orderValues } from "../statements/bind-variables.ts"
 import { findTable } from "../statements/find-table.ts"
 import type { CompileContext } from "../statements/term.ts"
 import { columnNode, selectorOf } from "./expression-tree.ts"
-import { compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
+import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
+import { isSafeRewrite, keepsOrder } from "./rewrite-safety.ts"
+
+/** Several INs are lookups of all their combinations in a view, where the table would test each row once. */
+const MAX_KEY_COMBINATIONS = 1024
+/** Bytes that a key needs for each value besides the value. */
+const KEY_PART_OVERHEAD_BYTES = 4
+
+/** A SELECT on a table, with what the table makes of it. */
+interface Original {
+  readonly query: Query
+  /** Has the variables and the result columns. */
+  readonly described: SelectPlan
+  /** False: only a view can answer. */
+  readonly isAccepted: boolean
+  /** The table's plan, with ALLOW FILTERING if it needs that. Null: the table refuses the query even so. */
+  readonly onTable: SelectDefinition | null
+}
 
 /** As `compileSelect`, with the views that may answer in the table's place. */
 export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
@@ -34,7 +55,10 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   // An aggregate of a user may depend on the order of rows.
   const dependsOnOrder = described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
   const useful = [...views.filter((view) => hasGroups(view) && isAggregating(query)), ...views.filter((view) => !hasGroups(view) && needsHelp)]
-  const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, query, described, context) ?? [])
+  const filtering = own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true }, aside(context))
+  const onTable = filtering instanceof SelectPlan ? filtering.definition : null
+  const original: Original = { query, described, isAccepted: own instanceof SelectPlan, onTable }
+  const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
   const refusal = own instanceof SelectPlan ? null : own.message
   if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, refusal })
   if (refusal !== null) throw own
@@ -55,7 +79,8 @@ function spelledOut(statement: SelectStatement, table: TableSchema, context: Com
   return { ...statement, selectors, where: statement.where as Query["where"] }
 }
 
-function rewriteTo(view: TableSchema, query: Query, described: SelectPlan, context: CompileContext): ViewRewrite | null {
+function rewriteTo(view: TableSchema, original: Original, context: CompileContext): ViewRewrite | null {
+  const { query, described, isAccepted } = original
   const base = described.table
   const descriptor = view.view as ViewDescriptor
   const found = queryOnView(query, base, view)
@@ -68,14 +93,47 @@ function rewriteTo(view: TableSchema, query: Query, described: SelectPlan, conte
   const plan = attempt({ ...statement, allowFiltering: true }, aside(context))
   if (!(plan instanceof SelectPlan) || !(attempt({ ...statement, where: others }, aside(context)) instanceof SelectPlan)) return null
   // The query speaks of rows: an aggregate or an order that is left over must not be applied to groups.
-  if (plan.definition.across !== null) return null
+  if (plan.definition.across !== null || !isEquivalent(original, plan.definition)) return null
   const comparisonsOf = compileComparisons(base, query.where, aside(context))
+  const covers = (values: BoundValues): boolean => {
+    const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
+    if (ofQuery === null || (isAccepted && !fitsKeys(ofQuery, descriptor))) return false
+    return impliesAll(ofQuery, ofView) && impliesAll(ofView, ofQuery.filter(({ column }) => unseen.has(column.name)))
+  }
   return {
     plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
-    covers: (values) => {
-      const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
-      return ofQuery !== null && impliesAll(ofQuery, ofView) && impliesAll(ofView, ofQuery.filter(({ column }) => unseen.has(column.name)))
-    },
+    covers: isAccepted ? unlessInvalid(covers) : covers,
+  }
+}
+
+/** A query that only a view can answer has the view's order, unless it names partitions of the table. */
+function isEquivalent({ query, isAccepted, onTable }: Original, onView: SelectDefinition): boolean {
+  if (onTable === null) return true
+  const pair = { query, onTable, onView }
+  return isAccepted ? isSafeRewrite(pair) : onTable.where.keys === null || keepsOrder(pair)
+}
+
+/** Whether the values make keys of the view that are neither too long nor too many. A filter has no such limits. */
+function fitsKeys(comparisons: readonly Comparison[], { keyColumns }: ViewDescriptor): boolean {
+  let combinations = 1
+  let keyBytes = 0
+  for (const { column, values } of comparisons) {
+    if (!keyColumns.includes(column.id)) continue
+    combinations *= values.length
+    keyBytes += KEY_PART_OVERHEAD_BYTES + values.reduce((longest, { length }) => Math.max(longest, length), 0)
+  }
+  return combinations <= MAX_KEY_COMBINATIONS && keyBytes <= MAX_KEY_SIZE
+}
+
+/** Leaves invalid values to the table's plan, which decides which of several errors is reported. */
+function unlessInvalid(covers: ViewRewrite["covers"]): ViewRewrite["covers"] {
+  return (values) => {
+    try {
+      return covers(values)
+    } catch (error) {
+      if (error instanceof RequestError) return false
+      throw error
+    }
   }
 }
 
