@@ -350,6 +350,8 @@ export class StatementExecutor implements Executor {
   /** Records the statement; throws when the client may not run it. */
   #admit(prepared: Prepared, options: QueryOptions, reply: Reply): void {
     const { client } = reply
+    // Functions must not be charged for those of the request before.
+    if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()
     if (this.audit !== null) this.audit(categoryOf(prepared.plan), { role: client.role, remote: client.remote, keyspace: prepared.keyspace }, prepared.text)
     if (this.#access === null) return
     const { plan, needs } = prepared

@@ -1,6 +1,6 @@
 // Functions in Java where no Cassandra is asked: what is refused, and the sandbox's limits. What they compute is in the golden
 // file java-functions.txt.
-import { beforeAll, describe, expect, test } from "vitest"
+import { describe, expect, test } from "vitest"
 import { parseType } from "../../data/types/type-name.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
@@ -9,13 +9,14 @@ import { ScriptSandbox } from "../scripts/sandbox.ts"
 import { ScriptError } from "../scripts/script-host.ts"
 
 const type = (text: string): ReturnType<typeof parseType> => parseType(text, () => null)
-let sandbox: ScriptSandbox
-beforeAll(() => {
-  sandbox = new ScriptSandbox({ load: loadQuickJs, loadJavaParser, nowMicros: () => 0, limits: { failTimeoutMs: 20, memoryBytes: 16 * 1024 * 1024 } })
-})
+function newSandbox(failTimeoutMs: number): ScriptSandbox {
+  const limits = { failTimeoutMs, memoryBytes: 16 * 1024 * 1024 }
+  return new ScriptSandbox({ load: loadQuickJs, loadJavaParser, nowMicros: () => 0, limits })
+}
+const strict = newSandbox(20)
 
 /** An int made of an int, or what went wrong. */
-function run(body: string, value = 1): number | string | undefined {
+function run(body: string, value = 1, sandbox = strict): number | string | undefined {
   try {
     const script = sandbox.compile({ language: "java", calledOnNullInput: false, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int"), body })
     return script([encodeValue(type("int"), value)])?.readInt32BE(0)
@@ -74,7 +75,7 @@ test("brackets that close two lists of types are no shift, and shifts stay shift
 
 test("CALLED ON NULL INPUT makes arguments and the result boxes, which may be null", () => {
   const call = (calledOnNullInput: boolean, body: string): Buffer | null =>
-    sandbox.compile({ language: "java", calledOnNullInput, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int"), body })([encodeValue(type("int"), 7)])
+    strict.compile({ language: "java", calledOnNullInput, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int"), body })([encodeValue(type("int"), 7)])
   expect(call(true, "Integer y = x; return y;")?.readInt32BE(0)).toBe(7)
   expect(call(false, "Integer y = x; return y;")?.readInt32BE(0)).toBe(7)
   expect(call(true, "return null;")).toBeNull()
@@ -96,10 +97,11 @@ describe("a body that is no Java is refused at once, however long it is", () => 
 
 test("numbers whose digits would take seconds are refused", () => {
   const begun = process.cpuUsage()
+  const sandbox = newSandbox(1000)
   for (const number of ["java.math.BigInteger.valueOf(7).pow(300000)", 'new java.math.BigDecimal("1e200000").add(java.math.BigDecimal.ONE)']) {
-    expect(run(`return ${number}.toString().length();`)).toBe("java.lang.ArithmeticException: BigInteger would overflow supported range")
+    expect(run(`return ${number}.toString().length();`, 1, sandbox)).toBe("java.lang.ArithmeticException: BigInteger would overflow supported range")
   }
-  expect(run("return java.math.BigInteger.valueOf(10).pow(60000).toString().length();")).toBe(60_001)
+  expect(run("return java.math.BigInteger.valueOf(10).pow(60000).toString().length();", 1, sandbox)).toBe(60_001)
   expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(3000)
 })
 

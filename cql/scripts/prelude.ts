@@ -1,8 +1,8 @@
 // The JavaScript that every sandbox runs before the body of a function. It is a text: nothing of it runs in Node.js.
 //
 // 1. Tames what could make two runs differ: Math.random and everything that would read the clock throws.
-// 2. Bounds built-ins that loop without ever letting the interrupt handler look: array methods on lengths above a
-//    million, searches of a long text in a long text.
+// 2. Refuses at once some built-in calls that could only time out: array methods on lengths above a million, searches of
+//    a long text in a long text.
 // 3. Freezes every built-in object, so that a body can keep nothing from one call to the next. Properties that programs
 //    like to set on their own objects (toString, name, message) stay settable there.
 // 4. Gives `Decimal` to bodies, and to the host a function `make(argumentShapes, returnShape, body)` that wraps the body:
@@ -112,7 +112,13 @@ const ENCODE = {
   whole: () => (value) => { const found = whole(value); if (found === null) throw wrong("a whole number", value); return found.toString() },
   text: () => (value) => { if (typeof value !== "string") throw wrong("a string", value); return value },
   bigint: () => (value) => { const found = whole(value); if (found === null) throw wrong("a bigint or a whole number", value); return found.toString() },
-  decimal: () => (value) => { if (typeof value === "object" && !(value instanceof Decimal)) throw wrong("a Decimal", value); const { unscaled, scale } = Decimal.from(value); return [unscaled.toString(), scale] },
+  decimal: () => (value) => {
+    if (typeof value === "object" && !(value instanceof Decimal)) throw wrong("a Decimal", value)
+    const made = Decimal.from(value)
+    // An object can inherit from Decimal without having passed the checks of its constructor.
+    const { unscaled, scale } = new Decimal(made.unscaled, made.scale)
+    return [unscaled.toString(), scale]
+  },
   blob: () => (value) => {
     const bytes = value instanceof ArrayBuffer ? new Uint8Array(value) : value
     if (!(bytes instanceof Uint8Array)) throw wrong("a Uint8Array", value)
@@ -162,10 +168,17 @@ const encoder = (shape) => {
 
 const SETTABLE = [[Object.prototype, ["constructor", "toString", "toLocaleString", "valueOf", "hasOwnProperty"]], [Function.prototype, ["constructor", "toString"]],
   ...[Error, TypeError, RangeError, SyntaxError, ReferenceError, EvalError, URIError].map((error) => [error.prototype, ["constructor", "name", "message", "toString"]])]
+// What the walk from globalThis does not find: values behind getters, and prototypes that only instances lead to.
+const hidden = [
+  function* () {}, async function () {}, async function* () {}, (function () { return arguments })(),
+  [].values(), new Map().entries(), new Set().values(), ""[Symbol.iterator](), "".matchAll(/a/g),
+  [].values().map(same), Iterator.from({ next: same }), Iterator.concat?.(),
+]
 for (const [prototype, names] of SETTABLE) {
   for (const name of names) {
     const found = getOwnPropertyDescriptor(prototype, name)
     if (found === undefined || !("value" in found)) continue
+    hidden.push(found.value)
     defineProperty(prototype, name, {
       get() { return found.value },
       set(value) {
@@ -188,7 +201,7 @@ const freezeAll = (object) => {
   freeze(object)
 }
 freezeAll(globalThis)
-for (const hidden of [function* () {}, async function () {}, async function* () {}, [][Symbol.iterator](), new Map().entries(), new Set().values(), ""[Symbol.iterator](), "".matchAll(/a/g)]) freezeAll(hidden)
+freezeAll(hidden)
 
 return (argumentShapes, returnShape, body) => {
   const decoders = parse(argumentShapes).map(decoder)

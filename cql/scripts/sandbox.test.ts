@@ -85,6 +85,14 @@ describe("a body cannot", () => {
     ["reach a built-in through what it makes", "Object.getPrototypeOf([][Symbol.iterator]()).next = null", "TypeError: 'next' is read-only"],
     ["run for ever", "for (;;);", "ran longer than 20ms"],
     ["run for ever in a pattern", "return /(a+)+$/.test('a'.repeat(60) + 'b') ? 1 : 0", "ran longer than 20ms"],
+    ["run for ever in one built-in call", "const a = []; a[4e9] = 1; return [a].flat().length", "ran longer than 20ms"],
+    ["make many slow built-in calls", "const s = 'a'.repeat(1e6); for (;;) s.includes('aaab')", "ran longer than 20ms"],
+    ["copy memory for ever", "const a = new Uint8Array(2e6); for (;;) a.copyWithin(1, 0)", "ran longer than 20ms"],
+    ["work out a million bits", "return (3n ** 600000n).toString().length", "ran longer than 20ms"],
+    ["run for ever in what it throws", "throw { toJSON() { for (;;); } }", "ran longer than 20ms"],
+    ["keep a value on a method", "({}).toString.n = 1", "TypeError: object is not extensible"],
+    ["keep a value on an iterator's prototype", "Object.getPrototypeOf([].values().drop(1)).n = 1", "TypeError: object is not extensible"],
+    ["measure the free memory", "try { new Uint8Array(1e8) } catch { return 1 }", "InternalError: out of memory"],
     ["catch that it was stopped", "for (;;) try { for (;;); } catch { }", "ran longer than 20ms"],
     ["loop where nobody looks", "return [].indexOf.call({ length: 1e12 }, 1)", "RangeError: arrays of more than 1000000 elements cannot be worked on"],
     ["search for ever", "return 'a'.repeat(1e6).indexOf('a'.repeat(5e5) + 'b')", "RangeError: the texts are too long to be searched"],
@@ -97,6 +105,44 @@ describe("a body cannot", () => {
     // Whatever happened, the next call is as good as ever.
     expect(run("int", "int", "return x + 1", 1)).toBe(2)
   })
+})
+
+test("a loop of slow library calls in Java is stopped", () => {
+  const body = `String s = "a"; for (int i = 0; i < 20; i++) s = s + s;
+    while (true) try { s.contains("aaaaaaaaaaaaaaaaaaab"); } catch (Exception e) { }`
+  const signature = { argumentNames: [], argumentTypes: [], returnType: type("int") }
+  expect(() => sandbox.compile({ ...SCRIPT, ...signature, language: "java", body })([])).toThrow("ran longer than 20ms")
+})
+
+test("every object that two calls can share is frozen", () => {
+  const body = `
+    const own = [function* () {}, async function* () {}, async () => {}, [].values(), [].values().flatMap(Array), /a/,
+      Iterator.from({ next() {} }), "a".matchAll(/a/g), new Map().keys(), new Set().keys(), arguments, new Uint8Array(1)]
+    const found = new Set([globalThis, ...own.map(Object.getPrototypeOf)])
+    const add = (value) => { if (Object(value) === value) found.add(value) }
+    for (const object of found) {
+      add(Object.getPrototypeOf(object))
+      for (const key of Reflect.ownKeys(object)) {
+        const { value, get, set } = Object.getOwnPropertyDescriptor(object, key)
+        for (const part of [value, get, set]) add(part)
+        try { add(object[key]) } catch {}
+      }
+    }
+    return [...found].filter((object) => !Object.isFrozen(object)).map(String).join()`
+  expect(run("int", "text", body, 1)).toBe("")
+})
+
+test.each([
+  ["jobs that never run", "const kept = new Uint8Array(3e6); Promise.resolve().then(() => kept); return x"],
+  ["cycles", "const cycle = [new Uint8Array(3e6)]; cycle.push(cycle); return x"],
+])("memory that earlier calls left in %s fails no call", (_what, body) => {
+  for (let call = 0; call < 8; call++) expect(run("int", "int", body, call)).toBe(call)
+})
+
+test("numbers whose conversion would outlast the deadline are refused", () => {
+  expect(failure("int", "return 1", "varint", 1n << 2_000_000n)).toMatch("a number of more than 1048576 bits")
+  const forged = "return { __proto__: Decimal.prototype, unscaled: '9'.repeat(1e5), scale: 0 }"
+  expect(failure("decimal", forged)).toMatch("a Decimal is made of a bigint")
 })
 
 test("a body sees nothing of the process", () => {

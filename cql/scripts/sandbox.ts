@@ -1,274 +1,212 @@
 // Runs bodies of functions in QuickJS, a JavaScript interpreter in WebAssembly that has no way out: no modules, files,
 // sockets, timers. Bodies in Java are translated first (../java/translate.ts).
 //
-// 1. The engine is loaded at the first use: a *world* is a QuickJS runtime with a stack limit, and one
-//    context in it that prelude.ts has prepared. All functions live in it. It takes some 10 ms to make. The memory is the
-//    engine's own and bounded.
+// 1. The engine is loaded at the first use: a *world* is an engine with its own bounded memory, and one context in it
+//    that prelude.ts has prepared. All functions live in it. It takes some 10 ms to make.
 // 2. A call passes its arguments as wires (wire.ts), one handle each, and gets a wire back.
-// 3. QuickJS asks the interrupt handler every 10,000 jumps and calls. It stops a call that has gone on for `failTimeoutMs`
-//    by the clock, or for INTERRUPTS_PER_MS of them for each such millisecond: a simulated clock stands still meanwhile.
-//    What a request has called before in this turn of the event loop counts: a batch of fifty slow calls would stop everybody.
-// 4. After a call that was stopped or ran out of memory, the world is thrown away, for what it left is unknown; functions
-//    load themselves into the next one when they are called.
+// 3. call-budget.ts stops the engine at the deadline, wherever it is. The world is then discarded, because its state is
+//    unknown; functions load themselves into the next one when they are called. Loading is not charged to a call.
+// 4. Earlier calls can leave garbage that QuickJS has not collected. A call that runs out of memory in a used world is
+//    therefore repeated once in a new one, which is safe because functions have no side effects.
 //
-// INVARIANT: nothing of a body outlives a call: the globals are frozen, and it is called without `this`.
-// What is not bounded: one operation on a huge value, such as the digits of a number with a million bits, runs to its end.
+// INVARIANT: no call can observe another: the globals are frozen, and a body is called without `this`.
 // Bodies run on the main thread, one after the other, as everything that answers requests does.
-import type { QuickJSContext, QuickJSHandle, QuickJSRuntime, QuickJSWASMModule } from "quickjs-emscripten-core"
+import type { QuickJSContext, QuickJSHandle, QuickJSWASMModule } from "quickjs-emscripten-core"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { JAVA_RUNTIME } from "../java/runtime.ts"
 import { JavaError, type JavaParser } from "../java/syntax.ts"
 import { describeFunction, translateJava } from "../java/translate.ts"
+import { type BudgetDeps, CallBudget, EngineStopped } from "./call-budget.ts"
 import { PRELUDE } from "./prelude.ts"
 import { type Script, type ScriptDefinition, ScriptError, type ScriptHost, type ScriptLanguage, type ScriptLimits } from "./script-host.ts"
 import { type Shape, type Wire, WireError, fromWire, isPlain, shapeOf, toWire } from "./wire.ts"
 
 const STACK_BYTES = 256 * 1024
 const MAX_KEPT = 256
-/** Somewhat more than fast machines manage, so that the clock decides where there is one. */
-const INTERRUPTS_PER_MS = 50
+/** For parsing a body, unless the limit of a call is higher. */
+const LOAD_TIMEOUT_MS = 1000
 
-export interface SandboxDeps {
+export interface SandboxDeps extends BudgetDeps {
   /** A new engine, whose memory never grows beyond so many bytes. */
-  readonly load: (memoryBytes: number) => QuickJSWASMModule
+  readonly load: (memoryBytes: number, meter: Pick<CallBudget, "refuel" | "outOfMemory">) => QuickJSWASMModule
   /** Called when the first function in Java is made. */
   readonly loadJavaParser: () => JavaParser
-  readonly nowMicros: () => number
-  /** Calls it once others have been served. Left out: each call has its own time. */
-  readonly atTurnEnd?: (fn: () => void) => void
   readonly limits: ScriptLimits
 }
 
 interface World {
-  readonly runtime: QuickJSRuntime
   readonly context: QuickJSContext
   /** What wraps a body for the host, by language: the prelude's function, and that of Java's runtime once it is needed. */
   readonly make: Map<ScriptLanguage, QuickJSHandle>
-  /** Of the functions in it. */
-  readonly handles: Set<QuickJSHandle>
+  /** The loaded functions. They are held here so that nothing keeps the memory of a discarded world alive. */
+  readonly handles: Map<LoadedScript, QuickJSHandle>
 }
 
 export class ScriptSandbox implements ScriptHost {
   readonly #deps: SandboxDeps
+  readonly #budget: CallBudget
   /** By definition, the one used last at the end. */
   readonly #scripts = new Map<string, LoadedScript>()
-  /** Kept from world to world while it is whole. */
-  #engine: QuickJSWASMModule | null = null
   #world: World | null = null
-  #begunMicros = 0
-  #interrupts = 0
-  /** Of the request at hand in this turn, before the call that runs. */
-  #spentMicros = 0
-  #endsWithTurn = false
-  readonly #turnEnds = (): void => {
-    this.#endsWithTurn = false
-    this.begin()
-  }
-  /** The code that runs is ours, and no function's fault. */
-  #isLoading = false
   #javaParser: JavaParser | null = null
 
   constructor(deps: SandboxDeps) {
     this.#deps = deps
+    this.#budget = new CallBudget(deps)
+  }
+
+  get limits(): ScriptLimits {
+    return this.#deps.limits
   }
 
   begin(): void {
-    this.#spentMicros = 0
-    this.#interrupts = 0
+    this.#budget.reset()
   }
 
   compile(definition: ScriptDefinition): Script {
     const { language, argumentNames, argumentTypes, returnType, calledOnNullInput, body } = definition
     const key = JSON.stringify([language, calledOnNullInput, argumentNames, argumentTypes, returnType, body])
-    const script = this.#scripts.get(key) ?? new LoadedScript(definition, this)
-    script.load()
+    const script = this.#scripts.get(key) ?? new LoadedScript(definition, this.#translated(definition))
+    this.#guarded(() => this.#loaded(script))
     this.#scripts.delete(key)
     this.#scripts.set(key, script)
     const [oldest] = this.#scripts
     if (this.#scripts.size > MAX_KEPT && oldest !== undefined) {
       this.#scripts.delete(oldest[0])
       // A plan that still holds it loads it again.
-      oldest[1].unload()
+      this.#guarded(() => this.#unload(oldest[1]))
     }
-    return (args) => script.run(args)
+    return (args) => script.resultOf(this.#guarded(() => this.#call(script, args)))
   }
 
-  /** The world of the moment. */
-  world(): World {
-    this.#world ??= this.#newWorld()
-    return this.#world
-  }
-
-  /** What wraps a body in that language. */
-  makerOf(world: World, language: ScriptLanguage): QuickJSHandle {
-    const known = world.make.get(language)
-    if (known !== undefined) return known
-    this.#isLoading = true
-    try {
-      const make = evaluated(world.context, JAVA_RUNTIME)
-      world.make.set(language, make)
-      return make
-    } finally {
-      this.#isLoading = false
-    }
-  }
-
-  /** Throws ScriptError, with the line, when the body is no Java that can be translated. */
-  translated(definition: ScriptDefinition): string {
+  /** Null for JavaScript. Throws ScriptError, with the line, when the body is no Java that can be translated. */
+  #translated(definition: ScriptDefinition): string | null {
+    if (definition.language !== "java") return null
     this.#javaParser ??= this.#deps.loadJavaParser()
     try {
       return translateJava(definition, this.#javaParser)
     } catch (error) {
-      if (error instanceof JavaError) throw new ScriptError(`Line ${error.line}: ${error.message}\n`)
+      throw error instanceof JavaError ? new ScriptError(`Line ${error.line}: ${error.message}\n`) : internalError(error)
+    }
+  }
+
+  /** Runs work that uses the engine, and discards an engine that was stopped or has trapped. Throws ScriptError. */
+  #guarded<T>(work: () => T): T {
+    const isUsed = this.#world !== null
+    try {
+      return work()
+    } catch (error) {
+      if (error instanceof ScriptError && !(error instanceof EngineStopped)) throw error
+      this.#world = null
+      if (!(error instanceof EngineStopped)) throw internalError(error)
+      if (error.reason === "memory" && isUsed) return this.#guarded(work)
       throw error
     }
   }
 
-  /** Runs something in the sandbox, within the limits of one call. Throws ScriptError. */
-  guarded<T>(body: () => T): T {
-    const { atTurnEnd, nowMicros } = this.#deps
-    if (atTurnEnd === undefined) this.begin()
-    else if (!this.#endsWithTurn) {
-      this.#endsWithTurn = true
-      atTurnEnd(this.#turnEnds)
-    }
-    this.#begunMicros = nowMicros() - this.#spentMicros
-    try {
-      const result = body()
-      this.#spentMicros = nowMicros() - this.#begunMicros
-      return result
-    } catch (error) {
-      if (!(error instanceof ScriptError)) {
-        // The engine has trapped or the package is at a loss: nothing in it is touched again.
-        this.#world = null
-        this.#engine = null
-        throw new ScriptError(`InternalError: ${error instanceof Error ? error.message : String(error)}`)
-      }
-      if (error.message === "InternalError: interrupted") {
-        this.#end()
-        throw new ScriptError(`ran longer than ${this.#deps.limits.failTimeoutMs}ms`)
-      }
-      if (error.message === "InternalError: out of memory") this.#end()
-      throw error
-    }
+  #call(script: LoadedScript, args: readonly (Uint8Array | null)[]): unknown {
+    const handle = this.#loaded(script)
+    const { context } = this.#world as World
+    const budget = this.#budget
+    return budget.call(this.#deps.limits.failTimeoutMs, () => script.call(context, handle, args, budget.refuel))
+  }
+
+  /** The script's function in the current world. Throws ScriptError when the body is no JavaScript. */
+  #loaded(script: LoadedScript): QuickJSHandle {
+    const known = this.#world?.handles.get(script)
+    if (known !== undefined) return known
+    // The prelude and Java's runtime are our own code, and need no limit.
+    const make = this.#budget.separately(Infinity, () => this.#makerOf(script.language))
+    const { context, handles } = this.#world as World
+    const limitMs = Math.max(LOAD_TIMEOUT_MS, this.#deps.limits.failTimeoutMs)
+    const handle = this.#budget.separately(limitMs, () => script.wrapped(context, make))
+    handles.set(script, handle)
+    return handle
+  }
+
+  #unload(script: LoadedScript): void {
+    const handle = this.#world?.handles.get(script)
+    this.#world?.handles.delete(script)
+    this.#budget.separately(Infinity, () => handle?.dispose())
+  }
+
+  /** What wraps a body in that language. Makes a world if there is none. */
+  #makerOf(language: ScriptLanguage): QuickJSHandle {
+    this.#world ??= this.#newWorld()
+    const { context, make } = this.#world
+    const maker = make.get(language) ?? evaluated(context, JAVA_RUNTIME)
+    make.set(language, maker)
+    return maker
   }
 
   #newWorld(): World {
-    this.#engine ??= this.#deps.load(this.#deps.limits.memoryBytes)
-    const runtime = this.#engine.newRuntime()
+    const runtime = this.#deps.load(this.#deps.limits.memoryBytes, this.#budget).newRuntime()
     runtime.setMaxStackSize(STACK_BYTES)
-    try {
-      const context = runtime.newContext()
-      const make = evaluated(context, PRELUDE)
-      // Only now: the prelude is not a function's fault.
-      runtime.setInterruptHandler(() => this.#isOver())
-      return { runtime, context, make: new Map([["javascript", make]]), handles: new Set() }
-    } catch (error) {
-      // An engine in which there is no room for the prelude has none for anything.
-      this.#engine = null
-      throw new ScriptError(`InternalError: ${error instanceof Error ? error.message : String(error)}`)
-    }
-  }
-
-  #isOver(): boolean {
-    if (this.#isLoading) return false
-    const { failTimeoutMs } = this.#deps.limits
-    this.#interrupts++
-    return this.#interrupts > failTimeoutMs * INTERRUPTS_PER_MS || this.#deps.nowMicros() - this.#begunMicros > failTimeoutMs * 1000
-  }
-
-  #end(): void {
-    const world = this.#world
-    this.#world = null
-    if (world === null) return
-    try {
-      for (const handle of world.handles) handle.dispose()
-      for (const make of world.make.values()) make.dispose()
-      world.context.dispose()
-      world.runtime.dispose()
-    } catch {
-      // What ran out of memory in the middle of something cannot always be taken apart; the engine goes with it.
-      this.#engine = null
-    }
+    const context = runtime.newContext()
+    return { context, make: new Map([["javascript", evaluated(context, PRELUDE)]]), handles: new Map() }
   }
 }
 
+/** One function: how it is loaded into a world, and how its arguments and results are converted. */
 class LoadedScript {
   readonly #definition: ScriptDefinition
-  readonly #sandbox: ScriptSandbox
   readonly #isPlain: readonly boolean[]
-  #loaded: { readonly world: World; readonly call: QuickJSHandle } | null = null
   /** A body in Java, translated. */
-  #java: string | null = null
+  readonly #java: string | null
 
-  constructor(definition: ScriptDefinition, sandbox: ScriptSandbox) {
+  constructor(definition: ScriptDefinition, java: string | null) {
     this.#definition = definition
-    this.#sandbox = sandbox
+    this.#java = java
     this.#isPlain = definition.argumentTypes.map(isPlain)
   }
 
-  /** Throws ScriptError when the body is no JavaScript. */
-  load(): { readonly world: World; readonly call: QuickJSHandle } {
-    const world = this.#sandbox.world()
-    if (this.#loaded?.world === world) return this.#loaded
-    this.#loaded = null
-    const call = this.#sandbox.guarded(() => this.#wrapped(world))
-    world.handles.add(call)
-    this.#loaded = { world, call }
-    return this.#loaded
+  get language(): ScriptLanguage {
+    return this.#definition.language
   }
 
-  unload(): void {
-    const loaded = this.#loaded
-    this.#loaded = null
-    // A world that has ended has disposed of it.
-    if (loaded !== null && loaded.call.alive && loaded.world.handles.delete(loaded.call)) loaded.call.dispose()
-  }
-
-  run(args: readonly (Uint8Array | null)[]): Buffer | null {
-    const { argumentTypes, returnType } = this.#definition
-    const wires = argumentTypes.map((type, index) => {
+  /** Returns the wire of the result. `checkDeadline` throws when the call has taken too long. */
+  call(
+    context: QuickJSContext, call: QuickJSHandle, args: readonly (Uint8Array | null)[], checkDeadline: () => void,
+  ): unknown {
+    const wires = this.#definition.argumentTypes.map((type, index) => {
       const bytes = args[index] ?? null
-      return bytes === null ? null : toWire(type, asBuffer(bytes))
+      return bytes === null ? null : toWire(type, asBuffer(bytes), checkDeadline)
     })
-    const { world, call } = this.load()
-    const result = this.#sandbox.guarded(() => {
-      const handles = wires.map((wire, index) => handleOf(world.context, wire, this.#isPlain[index] as boolean))
-      try {
-        return take(world.context, world.context.callFunction(call, world.context.undefined, ...handles))
-      } finally {
-        for (const handle of handles) handle.dispose()
-      }
-    })
+    const handles = wires.map((wire, index) => handleOf(context, wire, this.#isPlain[index] as boolean))
     try {
-      return fromWire(returnType, parsed(result, shapeOf(returnType)))
+      return take(context, context.callFunction(call, context.undefined, ...handles))
+    } finally {
+      for (const handle of handles) handle.dispose()
+    }
+  }
+
+  resultOf(wire: unknown): Buffer | null {
+    const { returnType } = this.#definition
+    try {
+      return fromWire(returnType, parsed(wire, shapeOf(returnType)))
     } catch (error) {
       if (error instanceof WireError) throw new ScriptError(`TypeError: expected ${typeName(returnType)}: ${error.message}`)
       throw error
     }
   }
 
-  #wrapped(world: World): QuickJSHandle {
-    return this.#definition.language === "java" ? this.#wrappedJava(world) : this.#wrappedScript(world)
+  /** The function that the host calls. `make` wraps bodies of this language. */
+  wrapped(context: QuickJSContext, make: QuickJSHandle): QuickJSHandle {
+    return this.#java === null ? this.#wrappedScript(context, make) : this.#wrappedJava(context, make, this.#java)
   }
 
-  #wrappedJava(world: World): QuickJSHandle {
-    const { context } = world
-    this.#java ??= this.#sandbox.translated(this.#definition)
-    const make = this.#sandbox.makerOf(world, "java")
+  #wrappedJava(context: QuickJSContext, make: QuickJSHandle, code: string): QuickJSHandle {
     const own = [context.newString(describeFunction(this.#definition, isEncoded(shapeOf(this.#definition.returnType))))]
     try {
-      own.push(evaluated(context, this.#java))
+      own.push(evaluated(context, code))
       return take(context, context.callFunction(make, context.undefined, ...own), (handle) => handle)
     } finally {
       for (const handle of own) handle.dispose()
     }
   }
 
-  #wrappedScript(world: World): QuickJSHandle {
-    const { context } = world
-    const make = this.#sandbox.makerOf(world, "javascript")
+  #wrappedScript(context: QuickJSContext, make: QuickJSHandle): QuickJSHandle {
     const { argumentNames, argumentTypes, returnType, body } = this.#definition
     const parameters = argumentNames.join(", ")
     const code = `(function (${parameters}) { "use strict"; ${body}\n})`
@@ -311,6 +249,10 @@ function take(context: QuickJSContext, result: ReturnType<QuickJSContext["callFu
   const value: unknown = context.dump(result.value)
   result.value.dispose()
   return value
+}
+
+function internalError(cause: unknown): ScriptError {
+  return new ScriptError(`InternalError: ${cause instanceof Error ? cause.message : String(cause)}`)
 }
 
 function errorText(problem: unknown): string {

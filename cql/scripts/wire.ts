@@ -23,6 +23,7 @@ import { encodeValue, operationsOf, validate } from "../../data/types/type-opera
 import { typeName } from "../../data/types/type-name.ts"
 import { parseInet } from "../../data/types/inet.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
+import { ScriptError } from "./script-host.ts"
 
 export type Shape = string | readonly (string | Shape)[]
 export type Wire = null | boolean | number | string | readonly Wire[]
@@ -62,28 +63,46 @@ export function isPlain(type: CqlType): boolean {
   return shape === "boolean" || shape === "whole" || shape === "number"
 }
 
-/** Null for an empty value of a type that has none. REQUIRES: the bytes are valid. */
-export function toWire(type: CqlType, bytes: Buffer): Wire {
+/** The size of QuickJS's largest bigint. The digits of a larger one would take seconds to work out. */
+const MAX_NUMBER_BITS = 2 ** 20
+const LARGE_NUMBER_BITS = 2 ** 13
+
+/**
+ * Null for an empty value of a type that has none. `checkDeadline` is called before each number whose digits take long.
+ * Throws ScriptError. REQUIRES: the bytes are valid.
+ */
+export function toWire(type: CqlType, bytes: Buffer, checkDeadline: () => void): Wire {
   const value = operationsOf(type).decode(bytes)
-  return value === null ? null : valueToWire(type, value)
+  return value === null ? null : valueToWire(type, value, checkDeadline)
 }
 
-function valueToWire(type: CqlType, value: CqlValue | null): Wire {
+function valueToWire(type: CqlType, value: CqlValue | null, checkDeadline: () => void): Wire {
   if (value === null) return null
+  const part = (partType: CqlType, item: CqlValue | null): Wire => valueToWire(partType, item, checkDeadline)
   switch (type.kind) {
     case "native":
+      if (type.name === "varint") checkNumber(value as bigint, checkDeadline)
+      else if (type.name === "decimal") checkNumber((value as DecimalValue).unscaled, checkDeadline)
       return nativeToWire(type.name, value)
     case "list":
     case "set":
     case "vector":
-      return (value as readonly CqlValue[]).map((element) => valueToWire(type.element, element))
+      return (value as readonly CqlValue[]).map((element) => part(type.element, element))
     case "map":
-      return [...(value as ReadonlyMap<CqlValue, CqlValue>)].map(([key, item]) => [valueToWire(type.key, key), valueToWire(type.value, item)])
+      return [...(value as ReadonlyMap<CqlValue, CqlValue>)].map(([key, item]) => [part(type.key, key), part(type.value, item)])
     case "tuple":
-      return type.elements.map((element, index) => valueToWire(element, (value as readonly (CqlValue | null)[])[index] ?? null))
+      return type.elements.map((element, index) => part(element, (value as readonly (CqlValue | null)[])[index] ?? null))
     case "udt":
-      return type.fields.map((field) => valueToWire(field.type, (value as UdtValue)[field.name] ?? null))
+      return type.fields.map((field) => part(field.type, (value as UdtValue)[field.name] ?? null))
   }
+}
+
+function checkNumber(value: bigint, checkDeadline: () => void): void {
+  if (BigInt.asIntN(LARGE_NUMBER_BITS, value) === value) return
+  if (BigInt.asIntN(MAX_NUMBER_BITS, value) !== value) {
+    throw new ScriptError(`RangeError: an argument has a number of more than ${MAX_NUMBER_BITS} bits`)
+  }
+  checkDeadline()
 }
 
 function isJson(value: number): boolean {

@@ -1,22 +1,26 @@
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
+import type { FunctionContext } from "../functions/context.ts"
+import { DEFAULT_SCRIPT_LIMITS } from "../scripts/script-host.ts"
 import { Pace } from "./pace.ts"
+import { SelectSandbox } from "./select-sandbox.ts"
 
 /** Rows of each command while every row takes so long. */
 function commands(count: number, microsPerRow: (row: number) => number): number[] {
   let micros = 1
   let rows = 0
   let begun = 0
-  const scripts = { begin: () => void begun++, compile: () => () => null }
+  const scripts = { begin: () => void begun++, compile: () => () => null, limits: DEFAULT_SCRIPT_LIMITS }
   const pace = new Pace({ functions: { nowMicros: () => micros, randomBytes: () => Buffer.alloc(0), scripts }, first: 1 })
   pace.start()
   return Array.from({ length: count }, () => {
     const wanted = pace.rows
+    begun = 0
     for (let row = 0; row < wanted; row++) {
       pace.row()
       micros += microsPerRow(rows++)
     }
-    expect(begun, "each row has the time of a call").toBe(rows)
+    expect(begun, "each row has the time of a call").toBe(wanted)
     pace.next()
     return wanted
   })
@@ -31,4 +35,48 @@ test("rows that become slow are read in fewer at a time", () => {
   const sizes = commands(8, (row) => (row < 300 ? 1 : 2000))
   expect(Math.max(...sizes)).toBe(256)
   expect(sizes.at(-1)).toBeLessThan(10)
+})
+
+/** A table of 600 rows, and a function `f` that returns its argument and takes `microsOf` it. */
+class SlowTable extends SelectSandbox {
+  /** By the number of the command: the time that its calls took. */
+  readonly microsByCommand: number[] = []
+  #micros = 1
+  override readonly functions: FunctionContext
+
+  constructor(rowsPerPartition: number, microsOf: (value: number) => number) {
+    super()
+    const script = ([bytes]: readonly (Uint8Array | null)[]): Buffer => {
+      const value = Buffer.from(bytes as Uint8Array)
+      const micros = microsOf(value.readInt32BE())
+      this.#micros += micros
+      this.microsByCommand[this.commands.length] = (this.microsByCommand[this.commands.length] ?? 0) + micros
+      return value
+    }
+    const scripts = { begin: () => {}, compile: () => script, limits: DEFAULT_SCRIPT_LIMITS }
+    this.functions = { nowMicros: () => this.#micros, randomBytes: () => Buffer.alloc(0), scripts }
+    this.run("CREATE TABLE t (p int, c int, v int, s int STATIC, PRIMARY KEY (p, c))")
+    this.run("CREATE FUNCTION f (x int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return x'")
+    for (let v = 0; v < 600; v++) this.put("t", { p: Math.floor(v / rowsPerPartition), c: v, v, s: 1 })
+  }
+}
+
+test.each([
+  [600, "SELECT f(v) FROM t WHERE p = 0"],
+  [600, "SELECT sum(f(v)) FROM t"],
+  [7, "SELECT p, max(f(v)) FROM t GROUP BY p"],
+  [7, "SELECT f(v) FROM t PER PARTITION LIMIT 5"],
+  [1, "SELECT f(v) FROM t"],
+])("a command ends when its rows turn slow, and no row is lost: %i, %s", (rowsPerPartition, text) => {
+  let calls = 0
+  const table = new SlowTable(rowsPerPartition, () => (++calls > 100 && calls < 140 ? 150_000 : 1))
+  expect(table.selectPaged(text, [], 500)).toEqual(new SlowTable(rowsPerPartition, () => 0).selectPaged(text, [], 500))
+  expect(table.microsByCommand.filter((micros) => micros > 200_000)).toEqual([])
+})
+
+test("a page of very many slow rows fails, and smaller pages of them do not", () => {
+  const table = new SlowTable(600, () => 150_000)
+  expect(() => table.select("SELECT sum(f(v)) FROM t")).toThrow("ran longer than 10000ms for one page")
+  expect(table.commands.length).toBeLessThan(70)
+  expect(table.selectPaged("SELECT f(v) FROM t", [], 50)).toHaveLength(600)
 })

@@ -38,7 +38,9 @@ export class SelectPlan implements ReadPlan {
 
   bind(options: QueryOptions, nowSeconds: number): Select {
     const values = orderValues(options.values, this.#variables.specifications())
-    const run = this.#pool.pop() ?? new SelectRun(this.definition, (finished) => this.#release(finished))
+    const run =
+      this.#pool.pop() ??
+      new SelectRun(this.definition, (finished) => this.#release(finished), this.#variables.userFunctions[0])
     run.start(values, options, nowSeconds)
     const { join } = this.definition
     return join === null ? run : new JoinedSelect(join, run)

@@ -21,7 +21,7 @@ import { EmptyKeyError, InvalidRequestError, ProtocolError } from "../errors.ts"
 import type { Select } from "../plan.ts"
 import type { BoundValues, QueryOptions } from "../request.ts"
 import { topKWarnings } from "./select-ann.ts"
-import { Pace } from "./pace.ts"
+import { type CalledFunction, Pace } from "./pace.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
@@ -81,14 +81,16 @@ export class SelectRun implements Select, FiguresSink {
   /** Rows (groups) of the position's partition on this page and before. */
   #taken = 0
   #stopped = false
+  /** Stopped only for this command, whose rows were slow; the next one resumes at the position. */
+  #isPaused = false
   /** Refused when reading begins, so that the warnings come with the error. */
   #isPagedAndSorted = false
 
-  constructor(definition: SelectDefinition, release: (run: SelectRun) => void) {
+  constructor(definition: SelectDefinition, release: (run: SelectRun) => void, called?: CalledFunction) {
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
-    this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows)
+    this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows, called)
   }
 
   start(values: BoundValues, options: QueryOptions, nowSeconds: number): void {
@@ -96,6 +98,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#nowSeconds = nowSeconds
     this.#command = null
     this.#stopped = false
+    this.#isPaused = false
     this.#hasPosition = false
     this.#pace?.start()
     this.#resuming = options.pagingState === null ? null : decodePagingState(definition.table.id, options.pagingState)
@@ -181,6 +184,7 @@ export class SelectRun implements Select, FiguresSink {
       this.#command = null
       return null
     }
+    this.#pace?.checkDeadline()
     const { table, reversed } = this.#definition
     const after = this.#hasPosition ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() } : null
     const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
@@ -206,9 +210,12 @@ export class SelectRun implements Select, FiguresSink {
   /** Decides whether the target has more to give. */
   #finishCommand(command: ReadCommand): void {
     this.#pace?.next()
+    const wasPaused = this.#isPaused
+    if (wasPaused) this.#stopped = this.#isPaused = false
     if (this.#stopped || command.figures !== undefined) return
     const partitionFinished = command.target.kind === "partition" && this.#clusteringSize < 0
-    if (this.#counted >= command.limit && this.#hasPosition && !partitionFinished) this.#figures?.rowsRanOut()
+    const isCutShort = wasPaused || this.#counted >= command.limit
+    if (isCutShort && this.#hasPosition && !partitionFinished) this.#figures?.rowsRanOut()
     else this.#nextTarget()
   }
 
@@ -269,7 +276,7 @@ export class SelectRun implements Select, FiguresSink {
     const finishes = this.#page.partitionIsFull || this.#definition.distinct || this.#definition.table.clustering.length === 0
     if (finishes) this.#moveTo(NO_BYTES, 0, -1)
     else this.#moveTo(bytes, clusteringStart(from), clusteringEnd(bytes, from))
-    if (this.#page.full) this.#stopped = true
+    this.#stopIfDue()
     return !this.#stopped
   }
 
@@ -280,7 +287,13 @@ export class SelectRun implements Select, FiguresSink {
       return
     }
     this.#moveTo(NO_BYTES, 0, -1)
+    this.#stopIfDue()
+  }
+
+  /** After a row has been taken. */
+  #stopIfDue(): void {
     if (this.#page.full) this.#stopped = true
+    else if (this.#pace?.isOverdue === true) this.#stopped = this.#isPaused = true
   }
 
   result(): ReturnType<Select["result"]> {
