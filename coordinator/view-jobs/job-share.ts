@@ -1,5 +1,6 @@
 // This node's share of one job: the entries of the view that lie here, then the base rows of which it is the first replica
-// (views/scrub-walk.ts).
+// (views/scrub-walk.ts). A job that brings a view up to date which is not immediate has only the base rows, and moves
+// each of them as a whole (views/row-refresh.ts).
 //
 // 1. The share is a list of steps, each a token range, which depends on nothing but the job and the owners of ranges. With other owners it
 //    begins again.
@@ -20,6 +21,7 @@ import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../clust
 import { CHECKPOINT_MS, type Checkpoints } from "../views/checkpoints.ts"
 import { type EntryPlace, baseKeyOf } from "../views/entry-scrub.ts"
 import { JobPace, type JobProgress } from "../views/job-pace.ts"
+import type { RefreshRound } from "../views/row-refresh.ts"
 import { mismatchIn } from "../views/scrub-finding.ts"
 import { rangesOf, scrubObstacle } from "../views/scrub-pass.ts"
 import { MAX_FINDINGS, type ScrubCounts, type WalkOrder, noCounts } from "../views/scrub-walk.ts"
@@ -92,6 +94,8 @@ export class JobShare {
   #savedMs: number
   #waitsFor: string | null = null
   #isStopped = false
+  /** Of the current round, if the job goes by row. */
+  #refresh: RefreshRound | null = null
 
   constructor(job: ViewJob, deps: ShareDeps, checkpoints: Checkpoints<ShareCheckpoint>) {
     this.#job = job
@@ -119,7 +123,7 @@ export class JobShare {
       const isReported = snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[self]?.ringEpoch === snapshot.ringEpoch
       try {
         const work = isReported ? null : this.#workOf(snapshot)
-        if (work !== null && (await this.#rounds(work))) await this.#end()
+        if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
         await clock.sleep(RETRY_MS)
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
@@ -161,6 +165,7 @@ export class JobShare {
         if (!(await this.#step(work, number))) return false
         this.#place = { ...this.#place, left: this.#place.left.slice(1), token: null }
       }
+      this.#endRound()
       const { again, counts, leastUnsettled } = this.#place
       const isBetter = counts.unsettled < (leastUnsettled ?? Infinity)
       const idleRounds = this.#place.idleRounds + (isBetter ? 0 : 1)
@@ -178,9 +183,14 @@ export class JobShare {
     }
   }
 
+  #endRound(): void {
+    this.#refresh?.close()
+    this.#refresh = null
+  }
+
   async #step({ within, steps, goesOn }: Work, number: number): Promise<boolean> {
     const { kind, isDryRun, concurrency, scope } = this.#job
-    const { walk } = this.#deps.scrubber
+    const { walk, refresh } = this.#deps.scrubber
     const step = steps[number] as Step
     const { view, base } = step
     const range = restOf(step, this.#place.token ?? step.start)
@@ -203,6 +213,7 @@ export class JobShare {
     if (range === null) return true
     if (!(await rest(range.start, 0))) return false
     const order: WalkOrder = { mends: !isDryRun, counts, within, concurrency, wants, page }
+    if (this.#job.isByRow === true) return (this.#refresh ??= refresh.round(base, view)).walk(range, order)
     if (step.of === "base") return walk.fromBase(base, [view], range, { ...order, only: "absent" })
     return walk.fromView(view, range, kind === "prune" ? { ...order, only: "ghosts" } : order)
   }
@@ -259,7 +270,8 @@ function beginning(ringEpoch: Epoch, steps: readonly Step[]): Place {
   return { ringEpoch, left: [...steps.keys()], again: [], token: null, counts: NO_JOB_COUNTS, leastUnsettled: null, idleRounds: 0 }
 }
 
-function stepsOf({ kind, scope }: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
+function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
+  const { kind, scope, isByRow } = job
   const { keyspace } = view
   const base = baseTableOf(snapshot, view)
   if (within === 0n || base === null) return []
@@ -267,7 +279,7 @@ function stepsOf({ kind, scope }: ViewJob, self: number, snapshot: Snapshot, vie
     const wanted = scope?.of !== of ? ranges : ranges.flatMap((range) => scope.ranges.flatMap((other) => commonRange(range, other) ?? []))
     return wanted.map((range) => ({ ...range, of, view, base }))
   }
-  const ofView = steps("view", rangesOf(snapshot, keyspace, (owners) => owners.includes(self)))
+  const ofView = isByRow === true ? [] : steps("view", rangesOf(snapshot, keyspace, (owners) => owners.includes(self)))
   if (kind === "prune") return ofView
   return [...ofView, ...steps("base", rangesOf(snapshot, keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within)))]
 }

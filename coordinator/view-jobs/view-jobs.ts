@@ -5,6 +5,7 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { ownersOf } from "../cluster/range-ownership.ts"
 import { ALL_BUCKETS, bucketsAt, bucketsText } from "../cluster/ring-buckets.ts"
 import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, type WriteMarks, jobId } from "../cluster/view-jobs.ts"
@@ -27,7 +28,7 @@ export interface ViewJobsDeps extends ReportDeps {
   readonly log: (line: string) => void
 }
 
-export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "refresh" | "isCatchUp"> {
+export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "refresh" | "isCatchUp" | "isByRow"> {
   /** Of a refresh: everything counts as dirty. */
   readonly isComplete?: boolean
   readonly rowsPerSecond?: number
@@ -90,7 +91,9 @@ export class ViewJobs {
     if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
     const startedAtMs = this.#nowMs()
     const dirty = request.kind === "refresh" && refresh !== "immediate" ? await this.#dirty(view, isComplete, startedAtMs) : {}
-    const order: JobOrder = { ...request, ...dirty, view: view.id, startedAtMs }
+    const isByRow = refresh !== "immediate" && !request.isDryRun && request.kind !== "prune"
+      && request.scope?.of !== "view" && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }
     try {
       const control = rowsPerSecond === undefined ? {} : { rowsPerSecond }
       return jobId(order.kind, await metadata.propose({ kind: "viewJob", step: "start", order, control }))

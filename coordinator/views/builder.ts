@@ -6,6 +6,9 @@
 //    (build-agreement.ts); if not, this node walks it too.
 // 3. Then the view is built here, and the metadata log says so.
 //
+// A view that is not immediate hears of no writes. If the table was written during its build, or its replicas differ, a
+// row may have been told at two keys or at none: a repair follows, and the view counts as being built until it ends.
+//
 // Every few seconds the walk waits until all that it has owed is discharged, and notes its place: a restart goes on from there, unless
 // the view or the owners of ranges have changed. Pause and rate are those of the job `build-ID` (job-pace.ts).
 import type { LocalStore } from "../../data/local-store.ts"
@@ -17,8 +20,9 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { type Buckets, partsWithin } from "../cluster/ring-buckets.ts"
-import { jobId } from "../cluster/view-jobs.ts"
+import { type JobOrder, jobId } from "../cluster/view-jobs.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import { allReplicasTell } from "./base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
@@ -141,6 +145,9 @@ export class ViewBuilder {
     // Under another ring others may build other ranges, and would wait for this node as it does for them.
     const mayWait = (): boolean => goesOn() && metadata.current().ringEpoch === snapshot.ringEpoch
     let [rows, savedMs] = [0, clock.monotonicMs()]
+    const changes = (): number | undefined => this.#options.store().scrub?.changes(base.id)
+    const changesBefore = changes()
+    let mayDiffer = saved !== undefined
     for (const [index, { range, first }] of owned.entries()) {
       const left = from === null || index > from.index ? range : index === from.index ? restOf(range, from.token) : null
       const step = async (work: OpenWork, newRows: number): Promise<boolean> => {
@@ -157,13 +164,29 @@ export class ViewBuilder {
         pace.reached(fractionWalked(ranges, index, left.start))
         if (!(await pace.rest(0, goesOn))) return false
         const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, mayWait))
+        mayDiffer ||= first !== self && !isBuilt
         if (!isBuilt && goesOn()) rows += await this.#buildRange(base, new OpenWork(base, view, this.#options), left, step)
       }
       if (!goesOn()) return false
       if (first === self) agreement.built(viewId, range)
     }
+    if (mayDiffer || changes() !== changesBefore) await this.#orderCatchUp(viewId)
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
     return true
+  }
+
+  /** Starts the repair that follows the build of a view that is not immediate, unless such a job is waiting already. */
+  async #orderCatchUp(id: TableId): Promise<void> {
+    const { metadata, clock } = this.#options
+    const { schema, viewJobs } = metadata.current()
+    const view = schema.tableById(id)
+    if (view === null || maintenanceOf(view).refresh === "immediate") return
+    if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return
+    const jobs = viewJobs.jobs.filter((job) => job.view === id && job.state === "running")
+    if (jobs.some(({ isByRow, scope }) => isByRow === true && scope === undefined)) return
+    const startedAtMs = Math.floor(clock.nowMicros() / 1000)
+    const order: JobOrder = { kind: "repair", view: id, isDryRun: false, isCatchUp: true, isByRow: true, startedAtMs }
+    await metadata.propose({ kind: "viewJob", step: "start", order, control: {} })
   }
 
   /** Owes the view this node's rows in these buckets once more. True when all is acknowledged. */

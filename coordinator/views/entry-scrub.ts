@@ -23,7 +23,7 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import { readOneRow } from "./read-row.ts"
-import { judgeEntry } from "./scrub-verdict.ts"
+import { type Verdict, judgeEntry } from "./scrub-verdict.ts"
 import { isUnchanged } from "./view-state.ts"
 
 /** More are left for the next pass. */
@@ -92,13 +92,16 @@ export class EntryScrub {
     return before
   }
 
-  /** Rejects with RequestErrors of reads. */
-  async check(place: EntryPlace, mends: boolean): Promise<Checked> {
+  /**
+   * Rejects with RequestErrors of reads. `given`: the entry that a refresh wants here (row-refresh.ts), in the place of
+   * the one that the base row makes now.
+   */
+  async check(place: EntryPlace, mends: boolean, given: Row | null = null): Promise<Checked> {
     const { view, key, clustering } = place
     const watch = this.#scrub.watch(view.id, key, clustering)
     let isHeld = false
     try {
-      const checked = await this.#checkWatched(place, watch, mends)
+      const checked = await this.#checkWatched(place, watch, mends, given)
       isHeld = checked.outcome === "held" && this.#hold({ place, watch, sinceMs: this.#options.clock.monotonicMs() })
       return checked
     } catch (error) {
@@ -109,14 +112,17 @@ export class EntryScrub {
     }
   }
 
-  async #checkWatched(place: EntryPlace, watch: RowWatch, mends: boolean): Promise<Checked> {
+  async #checkWatched(place: EntryPlace, watch: RowWatch, mends: boolean, given: Row | null): Promise<Checked> {
     const { view } = place
     const { epoch } = this.#options.metadata.current()
     const base = this.baseOf(view)
     const entry = await this.readEntry(place)
-    const wanted = await this.#wanted(place, base)
-    const verdict = judgeEntry(view, entry, wanted, this.purgeableBefore(base))
+    const wanted = given ?? (await this.#wanted(place, base))
+    const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
+    const verdict = judge(wanted)
     if (verdict === "right") return { outcome: "right", entry, wanted }
+    // The given entry was read before this one, which may just be newer.
+    if (verdict === "ahead" && given !== null && judge(await this.#wanted(place, base)) !== "ahead") return UNSURE
     if (!this.#isStill(view.id, epoch) || !watch.isUntouched) return UNSURE
     if (!mends) return { outcome: "wrong", entry, wanted }
     if (verdict === "ahead") return { outcome: "held", entry, wanted }

@@ -52,7 +52,9 @@ export class RowViewSink implements RowSink {
   row(bytes: Uint8Array, from: number, to: number): boolean {
     const found = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     if (found.isStatic) return true
-    const merged = mergeRows([found], coveringDeletion(this.#table, found.clustering, this.#deletion, this.#tombstones))
+    const deletion = coveringDeletion(this.#table, found.clustering, this.#deletion, this.#tombstones)
+    const covering = { ...found, marker: null, deletion, complexDeletions: [], cells: [] }
+    const merged = mergeRows(deletion === null ? [found] : [found, covering], null)
     if (merged !== null) this.#row({ row: merged, key: this.#key, token: this.#token })
     return true
   }

@@ -12,6 +12,7 @@
 //   report, findings, written: JSON                      JSON: see view-jobs/view-jobs.ts
 //   pressure  f32 level of the sender (pressure.ts)      nothing
 //   dirty     JSON: see dirty-scrubs.ts                  "open", "done" or "failed"
+//   locate    JSON: see entry-locator.ts                 keys of entries
 //
 // An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not answered.
 // Versions: the transport's handshake fixes them. 1: this one. What is bad about it: JSON, for what is asked seldom.
@@ -20,7 +21,9 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 
-export const QUESTION = { sync: 1, compare: 2, owes: 4, report: 5, findings: 6, written: 7, pressure: 8, dirty: 9 } as const
+export const QUESTION = {
+  sync: 1, compare: 2, owes: 4, report: 5, findings: 6, written: 7, pressure: 8, dirty: 9, locate: 10,
+} as const
 export type Question = (typeof QUESTION)[keyof typeof QUESTION]
 
 export interface ScrubAnswer {

@@ -38,8 +38,8 @@ const AT_ONCE = 8
 /** Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to arrive. */
 const LOOKS_MS = [100, 500, 2000]
 const OWES_TIMEOUT_MS = 1000
-/** Flags of QUESTION.compare. */
-const COMPARE = { mends: 1, onlyAbsent: 2 } as const
+/** Flags of QUESTION.compare. `given`: the entries count as they are, and the owner does not read their base rows. */
+const COMPARE = { mends: 1, onlyAbsent: 2, given: 4 } as const
 const COMPARE_TIMEOUT_MS = 30_000
 export const MAX_FINDINGS = 10_000
 
@@ -100,6 +100,12 @@ export interface FoundEntry extends EntryPlace {
   readonly entry: Row
 }
 
+export interface BasePage {
+  readonly rows: readonly RowView[]
+  /** Null: the range has no more rows. */
+  readonly end: ReadPosition | null
+}
+
 export class ScrubWalk {
   readonly #options: ScrubWalkOptions
   readonly #found = new Map<TableId, Record<Mismatch, number>>()
@@ -147,14 +153,16 @@ export class ScrubWalk {
   }
 
   /** The careful look, again and again for those entries that a message under way may explain. */
-  async #settle(suspects: readonly EntryPlace[], order: Pick<WalkOrder, "mends" | "counts" | "concurrency">): Promise<void> {
+  async #settle(
+    suspects: readonly FoundEntry[], order: Pick<WalkOrder, "mends" | "counts" | "concurrency">, isGiven = false,
+  ): Promise<void> {
     const { entries, sleep } = this.#options
     const earlier = new Map<EntryPlace, string>()
     let isDelivered = false
     for (let [look, open] = [0, suspects]; open.length > 0; look++) {
       const pauseMs = LOOKS_MS[look]
       open = await filterAtOnce(open, order.concurrency, async (place) => {
-        const checked = await entries.check(place, order.mends)
+        const checked = await entries.check(place, order.mends, isGiven ? place.entry : null)
         const { outcome } = checked
         if (outcome === "right") return false
         const finding = outcome === "unsure" ? "" : this.#findingOf(place, checked)
@@ -197,38 +205,55 @@ export class ScrubWalk {
 
   /** Rows of the base table, for these of its views. Rejects with a RequestError when a replica does not answer. */
   async fromBase(base: TableSchema, views: readonly TableSchema[], range: TokenRange, order: WalkOrder): Promise<boolean> {
-    const { rows } = this.#options
     for (let from: ReadPosition | null = null; ; ) {
-      const found: RowView[] = []
-      const options = { table: base, nowSeconds: rows.nowSeconds, range, limit: ROWS_PER_PAGE, pageBytes: PAGE_BYTES }
-      const page: ScanPage = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
-      await rows.read(page.command, page)
+      const page: BasePage = await this.readPage(base, range, from)
       from = page.end
-      await this.#askOwners(base, views, found, order)
-      if (!(await order.page(from?.token ?? range.end, found.length))) return false
+      await this.#askOwners(base, views, page.rows, order)
+      if (!(await order.page(from?.token ?? range.end, page.rows.length))) return false
       if (from === null) return true
     }
   }
 
+  /** The next rows of the range, merged from all replicas. Rejects with a RequestError when one does not answer. */
+  async readPage(base: TableSchema, range: TokenRange, from: ReadPosition | null): Promise<BasePage> {
+    const { rows } = this.#options
+    const found: RowView[] = []
+    const options = { table: base, nowSeconds: rows.nowSeconds, range, limit: ROWS_PER_PAGE, pageBytes: PAGE_BYTES }
+    const page = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
+    await rows.read(page.command, page)
+    return { rows: found, end: page.end }
+  }
+
   async #askOwners(base: TableSchema, views: readonly TableSchema[], rows: readonly RowView[], order: WalkOrder): Promise<void> {
     const { mends, counts, wants, only } = order
-    const flags = Buffer.from([(mends ? COMPARE.mends : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0)])
-    const snapshot = this.#options.current()
-    const byOwner = new Map<number, Buffer[]>()
+    const wanted: FoundEntry[] = []
     for (const row of rows) {
       for (const view of views) {
         for (const viewKey of keysToNotify(base, view, null, row, row)) {
-          const key = viewPartitionKey(view, viewKey)
-          const wanted = projectEntry(base, view, row, viewKey)
-          if (wants?.({ view, key, clustering: Buffer.from(wanted.clustering) }) === false) continue
-          const entry = mutationOf({ view, key }, wanted)
-          const { high, low } = tokenOf(key)
-          for (const owner of snapshot.placement(view.keyspace, high, low).read) {
-            const entries = byOwner.get(owner) ?? []
-            entries.push(entry)
-            byOwner.set(owner, entries)
-          }
+          const entry = projectedAt(base, view, row, viewKey)
+          if (wants?.(entry) !== false) wanted.push(entry)
         }
+      }
+    }
+    await this.#send(wanted, (mends ? COMPARE.mends : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0), counts)
+  }
+
+  /** Makes all owners hold these entries, durably. Those that they could not take are counted as unsure or held. */
+  impose(wanted: readonly FoundEntry[], counts: ScrubCounts): Promise<void> {
+    return this.#send(wanted, COMPARE.mends | COMPARE.given, counts)
+  }
+
+  async #send(wanted: readonly FoundEntry[], flagBits: number, counts: ScrubCounts): Promise<void> {
+    const flags = Buffer.from([flagBits])
+    const snapshot = this.#options.current()
+    const byOwner = new Map<number, Buffer[]>()
+    for (const found of wanted) {
+      const mutation = mutationOf(found, found.entry)
+      const { high, low } = tokenOf(found.key)
+      for (const owner of snapshot.placement(found.view.keyspace, high, low).read) {
+        const entries = byOwner.get(owner) ?? []
+        entries.push(mutation)
+        byOwner.set(owner, entries)
       }
     }
     await Promise.all([...byOwner].map(async ([owner, entries]) => {
@@ -241,7 +266,7 @@ export class ScrubWalk {
     }))
   }
 
-  /** What the question brings is only a reason to look: nothing of it is applied. */
+  /** Unless they are given, the entries of the question are only a reason to look: none of them is applied. */
   async #compare(payload: Buffer): Promise<ScrubCounts> {
     const counts = noCounts()
     const wanted: FoundEntry[] = []
@@ -258,11 +283,19 @@ export class ScrubWalk {
       counts.checked++
       return judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(entries.baseOf(found.view))) !== "right"
     })
-    await this.#settle(suspects, { mends: (flags & COMPARE.mends) !== 0, counts })
+    await this.#settle(suspects, { mends: (flags & COMPARE.mends) !== 0, counts }, (flags & COMPARE.given) !== 0)
     // Whoever asks will not come back to these rows.
     if (counts.mended > 0) await new Promise<void>((resolve) => store().onDurable(store().lastPosition(), resolve))
     return counts
   }
+}
+
+/** The entry or mask that the base row makes at the view key. */
+export function projectedAt(
+  base: TableSchema, view: TableSchema, row: RowView, viewKey: readonly Buffer[],
+): FoundEntry {
+  const entry = projectEntry(base, view, row, viewKey)
+  return { view, key: viewPartitionKey(view, viewKey), clustering: Buffer.from(entry.clustering), entry }
 }
 
 /** Splits entries into lists of at most PAGE_BYTES. A larger entry goes alone. */
@@ -295,7 +328,9 @@ function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null)
 }
 
 /** The items that pass a test of which several run at once. When one fails, no more are begun. */
-async function filterAtOnce<T>(items: readonly T[], atOnce: number | undefined, passes: (item: T) => Promise<boolean>): Promise<T[]> {
+export async function filterAtOnce<T>(
+  items: readonly T[], atOnce: number | undefined, passes: (item: T) => Promise<boolean>,
+): Promise<T[]> {
   const waiting = [...items]
   const passed: T[] = []
   const worker = async (): Promise<void> => {

@@ -20,7 +20,9 @@ import { type Mismatch, jobId } from "../cluster/view-jobs.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
 import { AgreedRows, type ReadAnywhere } from "./agreed-row.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
+import { EntryLocator } from "./entry-locator.ts"
 import { EntryScrub } from "./entry-scrub.ts"
+import { RowRefresh } from "./row-refresh.ts"
 import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
 import { type PassPlace, scrubObstacle, scrubShare } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
@@ -67,6 +69,7 @@ export interface ScrubberOptions {
   readonly owes: () => boolean
   /** Of scrubs of dirty ranges. */
   readonly pace: Pace
+  readonly locationBytes?: number
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
@@ -79,6 +82,7 @@ export class Scrubber {
   readonly #options: ScrubberOptions
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
+  readonly refresh: RowRefresh
   readonly #records: Map<string, ScrubRecord>
   /** Per base table, what had been written when its last whole pass began. */
   readonly #seen = new Map<TableId, number>()
@@ -98,6 +102,8 @@ export class Scrubber {
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
     this.entries = new EntryScrub({ store, rows, metadata, voided, clock })
     this.walk = new ScrubWalk({ self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sleep: (ms) => clock.sleep(ms) })
+    const locator = new EntryLocator({ ...options, messages })
+    this.refresh = new RowRefresh({ rows, locator, walk: this.walk, windowBytes: options.locationBytes ?? 32 << 20 })
     this.dirty = new DirtyScrubs({
       ...options, messages, entries: this.entries, walk: this.walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
     })

@@ -1,0 +1,95 @@
+// Refreshes of rows that are being written: every row that exists throughout is in the view exactly once afterwards.
+import { expect, test } from "vitest"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { forSeeds } from "./seeds.ts"
+import { BY_A, ViewSession } from "./view-session.ts"
+
+const FILE = "cluster-tests/simulated/view-refresh-writers.test.ts"
+const ROWS = 12
+const BUSY_ROWS = 4
+const ALL_ROWS = Array.from({ length: ROWS }, (_, p) => p)
+const ON_DEMAND = "WITH refresh = 'on_demand'"
+const ONE = { consistency: CONSISTENCY.one }
+
+/** Moves the busy rows to other view keys until the returned function is called. */
+function startWriters(session: ViewSession, random: SimulatedRandom): () => Promise<unknown> {
+  const { cluster } = session
+  let isStopped = false
+  const write = async (p: number): Promise<void> => {
+    for (let count = 0; !isStopped; count++) {
+      // Some rows return to keys that they had before, and some pause for longer than a refresh takes.
+      const a = p % 2 === 0 ? 10 + count : random.below(4)
+      await session.send(`UPDATE k.t SET a = ${a} WHERE p = ${p}`, ONE, 1 + random.below(3))
+      await cluster.simulation.clock.sleep(random.below(p < 2 ? 4 : 40))
+    }
+  }
+  const writers = Promise.all(ALL_ROWS.slice(0, BUSY_ROWS).map(write))
+  return () => {
+    isStopped = true
+    return cluster.wait(writers)
+  }
+}
+
+async function expectEachRowOnce(session: ViewSession, view: string): Promise<void> {
+  for (const node of [1, 2, 3]) {
+    const rows = await session.rows(`SELECT * FROM k.${view}`, ONE, node)
+    const where = `${view} on node ${node}`
+    if (view === "counts") expect(rows.reduce((sum, { n }) => sum + Number(n), 0), where).toBe(ROWS)
+    else expect(rows.map(({ p }) => Number(p)).toSorted((a, b) => a - b), where).toEqual(ALL_ROWS)
+  }
+}
+
+forSeeds("a refresh beside writers leaves each row in the view once", FILE, 3, async (seed) => {
+  const random = new SimulatedRandom(`refresh writers ${seed}`)
+  const session = await ViewSession.start(ROWS, { seed }, 1 + random.below(3))
+  await session.createView(ON_DEMAND)
+  await session.run(`CREATE MATERIALIZED VIEW k.counts AS SELECT count(*) AS n FROM k.t GROUP BY a ${ON_DEMAND}`)
+  await session.run(`CREATE MATERIALIZED VIEW k.nested AS SELECT p, a FROM k.v PRIMARY KEY (p, a) ${ON_DEMAND}`)
+  const stop = startWriters(session, random)
+  for (const view of ["v", "counts", "nested"]) {
+    const refresh = `REFRESH MATERIALIZED VIEW k.${view}`
+    const rounds = [[refresh], [refresh], [`${refresh} COMPLETE`, refresh], [`REPAIR MATERIALIZED VIEW k.${view}`]]
+    for (const texts of rounds) {
+      const jobs = await session.cluster.wait(Promise.all(texts.map((text) => session.send(text))))
+      for (const { metadata, rows } of jobs) {
+        expect(String(rows[0]?.[metadata!.columns.findIndex(({ name }) => name === "state")])).toBe("done")
+      }
+      await expectEachRowOnce(session, view)
+    }
+  }
+  await stop()
+  await session.run("REFRESH MATERIALIZED VIEW k.v")
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
+test.each([
+  ["its build", ON_DEMAND],
+  ["its first refresh", `${ON_DEMAND} AND build = 'deferred'`],
+  ["a scheduled refresh", "WITH refresh = {'every': '2s'}"],
+])("a view has each busy row once after %s", async (what, options) => {
+  const session = await ViewSession.start(ROWS)
+  const { cluster } = session
+  const stop = startWriters(session, new SimulatedRandom(what))
+  await session.run(`${BY_A} ${options}`)
+  await session.run(options.includes("deferred") ? "REFRESH MATERIALIZED VIEW k.v" : "WAIT FOR VIEW k.v")
+  if (options.includes("every")) {
+    const isRefreshed = (): boolean =>
+      cluster.state.viewJobs?.jobs.some(({ kind, state }) => kind === "refresh" && state === "done") === true
+    await cluster.simulation.run(isRefreshed, { maxMs: 10_000 })
+  }
+  await expectEachRowOnce(session, "v")
+  await stop()
+})
+
+test("a refresh of a join beside writers loses no row", async () => {
+  const session = await ViewSession.start(ROWS)
+  await session.run("CREATE TABLE k.names (a int PRIMARY KEY, name text)")
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT t.p, t.a, n.name FROM k.t AS t
+    LEFT JOIN k.names AS n ON t.a = n.a PRIMARY KEY (t.a, t.p)`)
+  const stop = startWriters(session, new SimulatedRandom("join"))
+  await session.run("REFRESH MATERIALIZED VIEW k.v USING TIMEOUT 1s")
+  await stop()
+  await session.run("WAIT FOR VIEW k.v")
+  await expectEachRowOnce(session, "v")
+})
