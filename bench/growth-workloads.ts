@@ -42,6 +42,25 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
       return () => query(batch(size, (i) => `UPDATE ks.t SET l = l + [${i}] WHERE p = 1 AND c = 1`))
     },
   },
+  {
+    name: "a batch of N updates by index of a list of N",
+    size: 500,
+    async prepare({ query }, size) {
+      await query(ROWS_TABLE)
+      await query(`INSERT INTO ks.t (p, c, l) VALUES (1, 1, [${list(size, String)}])`)
+      return () => query(batch(size, (i) => `UPDATE ks.t SET l[${i}] = 0 WHERE p = 1 AND c = 1`))
+    },
+  },
+  {
+    name: "N updates by index and N conditions in one statement",
+    size: 1000,
+    async prepare({ query }, size) {
+      await query(ROWS_TABLE)
+      await query(`INSERT INTO ks.t (p, c, l) VALUES (1, 1, [${list(size, String)}])`)
+      const conditions = list(size, (i) => `l[${i}] = ${i}`, " AND ")
+      return () => query(`UPDATE ks.t SET ${list(size, (i) => `l[${i}] = 0`)} WHERE p = 1 AND c = 1 IF ${conditions}`)
+    },
+  },
   { name: "N single appends to a set", size: 2000, prepare: (node, size) => appends(node, size, false) },
   { name: "N single appends to a set under a view", size: 300, prepare: (node, size) => appends(node, size, true) },
   {

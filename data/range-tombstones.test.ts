@@ -38,7 +38,7 @@ function rank({ deletion }: RangeTombstone): number {
 
 test("the disjoint form covers every row with the strongest deletion, in order, and is the same for every order of arrival", () => {
   fc.assert(
-    fc.property(fc.array(tombstone, { maxLength: 8 }), fc.integer({ min: 0, max: 7 }), (tombstones, turn) => {
+    fc.property(fc.array(tombstone, { maxLength: 30, size: "max" }), fc.integer({ min: 0, max: 7 }), (tombstones, turn) => {
       const disjoint = disjointRangeTombstones(tombstones, null, compare)
       for (const point of POINTS) {
         const expected = tombstones.filter((each) => covers(each, point)).toSorted((a, b) => rank(b) - rank(a))[0]

@@ -54,7 +54,13 @@ export function endBound(tombstone: RangeTombstone): Bound {
 interface Edge {
   readonly bound: Bound
   readonly opens: boolean
-  readonly tombstone: RangeTombstone
+  /** Shared by both edges of a tombstone. */
+  readonly span: Span
+}
+
+interface Span {
+  readonly deletion: Deletion
+  isClosed: boolean
 }
 
 /**
@@ -69,18 +75,19 @@ export function disjointRangeTombstones(tombstones: readonly RangeTombstone[], c
     const start = startBound(tombstone)
     const end = endBound(tombstone)
     if (compareBounds(start, end, compare) >= 0) continue
-    edges.push({ bound: start, opens: true, tombstone }, { bound: end, opens: false, tombstone })
+    const span = { deletion: tombstone.deletion, isClosed: false }
+    edges.push({ bound: start, opens: true, span }, { bound: end, opens: false, span })
   }
   edges.sort((a, b) => compareBounds(a.bound, b.bound, compare))
   const result: RangeTombstone[] = []
-  // Open tombstones, the strongest last.
-  const open: RangeTombstone[] = []
+  // Open tombstones, as a binary heap with the strongest first.
+  const open: Span[] = []
   let since: Bound | null = null
   for (let index = 0; index < edges.length; ) {
     const bound = (edges[index] as Edge).bound
-    const before = open.at(-1)?.deletion ?? null
+    const before = open[0]?.deletion ?? null
     for (; index < edges.length && compareBounds((edges[index] as Edge).bound, bound, compare) === 0; index++) toggle(open, edges[index] as Edge)
-    const now = open.at(-1)?.deletion ?? null
+    const now = open[0]?.deletion ?? null
     if (before !== null && now !== null && compareDeletions(before, now) === 0) continue
     if (before !== null && since !== null) result.push(makeTombstone(since, bound, before))
     since = bound
@@ -104,14 +111,36 @@ function areApart(tombstones: readonly RangeTombstone[], covering: Deletion | nu
   return true
 }
 
-function toggle(open: RangeTombstone[], edge: Edge): void {
-  if (!edge.opens) {
-    open.splice(open.indexOf(edge.tombstone), 1)
+/** A closed span stays in the heap until it reaches the top. The top is always open. */
+function toggle(heap: Span[], { opens, span }: Edge): void {
+  if (!opens) {
+    span.isClosed = true
+    while (heap[0]?.isClosed === true) removeTop(heap)
     return
   }
-  let at = open.length
-  while (at > 0 && compareDeletions((open[at - 1] as RangeTombstone).deletion, edge.tombstone.deletion) > 0) at--
-  open.splice(at, 0, edge.tombstone)
+  let at = heap.length
+  while (at > 0 && isStronger(span, heap[(at - 1) >> 1] as Span)) {
+    heap[at] = heap[(at - 1) >> 1] as Span
+    at = (at - 1) >> 1
+  }
+  heap[at] = span
+}
+
+function removeTop(heap: Span[]): void {
+  const last = heap.pop() as Span
+  if (heap.length === 0) return
+  let at = 0
+  for (let child = 1; child < heap.length; child = 2 * at + 1) {
+    if (child + 1 < heap.length && isStronger(heap[child + 1] as Span, heap[child] as Span)) child++
+    if (!isStronger(heap[child] as Span, last)) break
+    heap[at] = heap[child] as Span
+    at = child
+  }
+  heap[at] = last
+}
+
+function isStronger(a: Span, b: Span): boolean {
+  return compareDeletions(a.deletion, b.deletion) > 0
 }
 
 function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombstone {
@@ -157,15 +186,36 @@ export function firstBehind(tombstones: readonly RangeTombstone[], slice: Slice,
   return firstIndex(tombstones, (tombstone) => compareBounds(startBound(tombstone), sliceEnd(slice), compare) >= 0)
 }
 
-/** Adds a tombstone to a list that `disjointRangeTombstones` gave for `covering`: the list becomes what it would give with it. Costs no more than what it overlaps. */
-export function addDisjoint(tombstones: RangeTombstone[], added: RangeTombstone, covering: Deletion | null, compare: CompareClustering): void {
+/** As `addDisjoint` for each of `added`, but never much costlier than making the list again. */
+export function addAllDisjoint(
+  tombstones: RangeTombstone[], added: readonly RangeTombstone[], covering: Deletion | null, compare: CompareClustering,
+): void {
+  let budget = tombstones.length
+  let next = 0
+  while (next < added.length && budget >= 0) {
+    // Shifting the tail of the list costs about a thousandth of sorting it.
+    budget -= addDisjoint(tombstones, added[next++] as RangeTombstone, covering, compare) + tombstones.length / 1000
+  }
+  if (next === added.length) return
+  const all = disjointRangeTombstones(tombstones.concat(added.slice(next)), covering, compare)
+  replaceRange(tombstones, 0, tombstones.length, all)
+}
+
+/**
+ * Adds a tombstone to a list that `disjointRangeTombstones` gave for `covering`: the list becomes what it would give
+ * with it. Returns how many tombstones it touched, which is what it costs.
+ */
+export function addDisjoint(
+  tombstones: RangeTombstone[], added: RangeTombstone, covering: Deletion | null, compare: CompareClustering,
+): number {
   const start = startBound(added)
   const end = endBound(added)
   // Neighbours that it meets are among them: they may join.
   const from = firstIndex(tombstones, (tombstone) => compareBounds(start, endBound(tombstone), compare) <= 0)
   const to = firstIndex(tombstones, (tombstone) => compareBounds(startBound(tombstone), end, compare) > 0)
-  if (to < from) return
+  if (to < from) return 0
   replaceRange(tombstones, from, to, disjointRangeTombstones([...tombstones.slice(from, to), added], covering, compare))
+  return to - from
 }
 
 interface Slice {

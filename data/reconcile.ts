@@ -64,15 +64,26 @@ export function removes(deletion: Deletion | null, timestampHigh: number, timest
 export function mergeRows(rows: readonly Row[], covering: Deletion | null): Row | null {
   const first = rows[0] as Row
   if (rows.length === 1) return normalise(first, covering)
+  return normalise(union(rows, 0, rows.length, shownClustering(rows)), covering)
+}
+
+/** The greatest version of everything in `rows[from, to)`. Deletions are not applied. */
+function union(rows: readonly Row[], from: number, to: number, clustering: Uint8Array): Row {
+  // Merging many versions one by one would copy the growing list of cells each time.
+  if (to - from > 4) {
+    const middle = (from + to) >>> 1
+    return union([union(rows, from, middle, clustering), union(rows, middle, to, clustering)], 0, 2, clustering)
+  }
+  const first = rows[from] as Row
   let { marker, deletion, complexDeletions, cells } = first
-  for (let index = 1; index < rows.length; index++) {
+  for (let index = from + 1; index < to; index++) {
     const row = rows[index] as Row
     if (row.marker !== null && (marker === null || compareMarkers(row.marker, marker) > 0)) marker = row.marker
     deletion = strongerDeletion(deletion, row.deletion)
     complexDeletions = mergeComplexDeletions(complexDeletions, row.complexDeletions)
     cells = mergeCells(cells, row.cells)
   }
-  return normalise({ isStatic: first.isStatic, clustering: shownClustering(rows), marker, deletion, complexDeletions, cells }, covering)
+  return { isStatic: first.isStatic, clustering, marker, deletion, complexDeletions, cells }
 }
 
 /**
@@ -142,10 +153,21 @@ function dropRemoved(cells: readonly Cell[], strongest: Deletion | null, complex
 }
 
 function isRemovedByComplex(cell: Cell, complexDeletions: readonly ComplexDeletion[]): boolean {
-  for (const { column, deletion } of complexDeletions) {
-    if (column === cell.column) return removes(deletion, cell.timestampHigh, cell.timestampLow)
+  return removes(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
+}
+
+/** The deletion of a column, or null. REQUIRES: `complexDeletions` are sorted by column. */
+export function complexDeletionOf(complexDeletions: readonly ComplexDeletion[], column: number): Deletion | null {
+  let low = 0
+  let high = complexDeletions.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    const candidate = complexDeletions[middle] as ComplexDeletion
+    if (candidate.column === column) return candidate.deletion
+    if (candidate.column < column) low = middle + 1
+    else high = middle
   }
-  return false
+  return null
 }
 
 /** Merges two sorted lists; of cells in the same place the greater one. */
@@ -228,8 +250,8 @@ export function rowDifference(merged: Row, existing: Row | null): Row | null {
   const marker = merged.marker !== null && (existing.marker === null || compareMarkers(merged.marker, existing.marker) !== 0) ? merged.marker : null
   const deletion = merged.deletion !== null && (existing.deletion === null || compareDeletions(merged.deletion, existing.deletion) !== 0) ? merged.deletion : null
   const complexDeletions = merged.complexDeletions.filter((item) => {
-    const known = existing.complexDeletions.find(({ column }) => column === item.column)
-    return known === undefined || compareDeletions(known.deletion, item.deletion) !== 0
+    const known = complexDeletionOf(existing.complexDeletions, item.column)
+    return known === null || compareDeletions(known, item.deletion) !== 0
   })
   const cells: Cell[] = []
   let at = 0

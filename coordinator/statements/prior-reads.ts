@@ -10,6 +10,7 @@ import { ownValues } from "../../cql/own-values.ts"
 import type { PriorRows } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { distinctReads } from "../../cql/writes/existing-rows.ts"
 import type { Epoch } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
@@ -37,7 +38,7 @@ export async function runPriorReads(
   for (;;) {
     const { epoch } = metadata.current()
     const prior = start()
-    const reads = prior.flatMap((rows) => rows.reads)
+    const reads = distinctReads(prior.flatMap((rows) => rows.reads))
     for (const { command, sink } of reads) {
       await new Promise<void>((resolve, reject) => {
         const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)) }

@@ -125,15 +125,27 @@ function elementSource(
     if (type.kind === "list") {
       const index = key.readInt32BE(0)
       if (index < 0) throw new InvalidRequestError(`Invalid negative list index ${index}`)
-      return (row) => elements(row?.value(column) ?? null)[index] ?? null
+      return (row) => row?.elements(column)[index] ?? null
     }
     return (row) => {
-      const parts = elements(row?.value(column) ?? null)
-      for (let at = 0; at + 1 < parts.length; at += 2) {
-        const part = parts[at] as Buffer
-        if (compare(part, 0, part.length, key, 0, key.length) === 0) return parts[at + 1] as Buffer
+      const parts = row?.elements(column) ?? []
+      const order = (entry: number): number => {
+        const part = parts[2 * entry] as Buffer
+        return compare(part, 0, part.length, key, 0, key.length)
       }
-      return null
+      const entries = parts.length / 2
+      // A frozen map is stored as one value, whose keys need not be sorted.
+      if (!isMultiCell(type)) {
+        for (let entry = 0; entry < entries; entry++) if (order(entry) === 0) return parts[2 * entry + 1] as Buffer
+        return null
+      }
+      let low = 0
+      for (let high = entries; low < high; ) {
+        const middle = (low + high) >>> 1
+        if (order(middle) < 0) low = middle + 1
+        else high = middle
+      }
+      return low < entries && order(low) === 0 ? (parts[2 * low + 1] as Buffer) : null
     }
   }
   const elementType = type.kind === "list" ? type.element : type.value

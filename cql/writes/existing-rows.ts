@@ -13,9 +13,13 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import type { Token } from "../../data/topology.ts"
 import { tokenOf } from "../../data/token.ts"
+import { unpackCollection } from "../../data/types/collections.ts"
 import { nativeType } from "../../data/types/type-name.ts"
+import type { PriorRead } from "../plan.ts"
 import { assembleCollection, sortByPath } from "../select/select-collections.ts"
 import { ByClustering } from "./by-clustering.ts"
+
+export type ExistingCells = Pick<ExistingRow, "cells">
 
 /** One row, or the static row, that has something alive. */
 export class ExistingRow {
@@ -23,6 +27,9 @@ export class ExistingRow {
   /** Merged, but not without what is dead in it. */
   readonly row: Row
   readonly #nowSeconds: number
+  // By column id. A statement may have thousands of operations or conditions on one large collection.
+  #collections: Map<number, readonly Cell[]> | null = null
+  #elements: Map<number, readonly Buffer[]> | null = null
 
   constructor(row: Row, nowSeconds: number) {
     this.clustering = row.clustering
@@ -37,8 +44,39 @@ export class ExistingRow {
 
   /** The live cells of a static or regular column; those of a list in its order. */
   cells(column: ColumnSchema): readonly Cell[] {
-    const cells = this.row.cells.filter((cell) => cell.column === column.id && isLiveCell(cell, this.#nowSeconds))
-    return column.type.kind === "list" && isMultiCell(column.type) && cells.length > 0 ? sortByPath(nativeType("timeuuid"), cells) : cells
+    if (!isMultiCell(column.type)) return this.#liveCells(column.id)
+    const known = (this.#collections ??= new Map()).get(column.id)
+    if (known !== undefined) return known
+    const live = this.#liveCells(column.id)
+    const cells = column.type.kind === "list" && live.length > 0 ? sortByPath(nativeType("timeuuid"), live) : live
+    this.#collections.set(column.id, cells)
+    return cells
+  }
+
+  /** The serialised elements of a collection; for a map, keys and values alternate. */
+  elements(column: ColumnSchema): readonly Buffer[] {
+    const known = (this.#elements ??= new Map()).get(column.id)
+    if (known !== undefined) return known
+    const value = this.value(column)
+    const elements = value === null ? [] : unpackCollection(value)
+    this.#elements.set(column.id, elements)
+    return elements
+  }
+
+  #liveCells(column: number): Cell[] {
+    const { cells } = this.row
+    let low = 0
+    let high = cells.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((cells[middle] as Cell).column < column) low = middle + 1
+      else high = middle
+    }
+    const live: Cell[] = []
+    for (let cell = cells[low]; cell?.column === column; cell = cells[++low]) {
+      if (isLiveCell(cell, this.#nowSeconds)) live.push(cell)
+    }
+    return live
   }
 
   /** The serialised value; null when there is none. */
@@ -96,6 +134,35 @@ export class ExistingRows implements RowSink {
   at(clustering: Uint8Array): ExistingRow | null {
     return this.#rows.get(clustering)
   }
+}
+
+/** The read of a statement that starts from existing rows. */
+export class ExistingRead implements PriorRead {
+  readonly command: ReadCommand
+  /** Equal for reads of the same rows. */
+  readonly identity: string
+  sink: ExistingRows
+
+  /** REQUIRES: `command` comes from `rowsCommand`. */
+  constructor(key: Buffer, command: ReadCommand, sink: ExistingRows) {
+    this.command = command
+    this.sink = sink
+    // Encoded clusterings carry their own lengths.
+    const bytes = Buffer.concat([key, ...(command.slices ?? []).map(({ start }) => start)])
+    this.identity = `${command.table.id} ${key.length} ${bytes.toString("latin1")}`
+  }
+}
+
+/** The reads that must run. A read of the same rows as an earlier one is left out, and gets that one's sink. */
+export function distinctReads(reads: readonly PriorRead[]): PriorRead[] {
+  const sinks = new Map<string, ExistingRows>()
+  return reads.filter((read) => {
+    if (!(read instanceof ExistingRead)) return true
+    const earlier = sinks.get(read.identity)
+    if (earlier === undefined) sinks.set(read.identity, read.sink)
+    else read.sink = earlier
+    return earlier === undefined
+  })
 }
 
 /**

@@ -9,7 +9,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { Term } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import { compileTerm } from "../statements/compile-term.ts"
-import type { ExistingRow } from "./existing-rows.ts"
+import type { ExistingCells } from "./existing-rows.ts"
 import { type CompiledTerm, type TermContext, UNSET, pseudoReceiver } from "../statements/term.ts"
 import type { Operation } from "./write-operation.ts"
 
@@ -57,7 +57,7 @@ function compileIndex(column: ColumnSchema, index: Term, receiver: ColumnSpecifi
   return compileTerm(index, pseudoReceiver(receiver, `idx(${column.name})`, nativeType("int")), context)
 }
 
-function pathAt(existing: ExistingRow | null, column: ColumnSchema, position: Buffer, missing: string): Uint8Array {
+function pathAt(existing: ExistingCells | null, column: ColumnSchema, position: Buffer, missing: string): Uint8Array {
   const cells = existing?.cells(column) ?? []
   if (cells.length === 0) throw new InvalidRequestError(missing)
   const index = position.readInt32BE(0)

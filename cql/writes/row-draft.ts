@@ -2,7 +2,7 @@
 // without the clustering, because the same content may go to several rows.
 import { Buffer } from "../../runtime/pure.ts"
 import { countBytes, countOf } from "../../data/counters.ts"
-import { compareCellPlaces, compareCells, removes } from "../../data/reconcile.ts"
+import { compareCellPlaces, compareCells, complexDeletionOf, removes } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "../../data/row.ts"
 import type { WriteTime } from "./write-attributes.ts"
 
@@ -19,6 +19,11 @@ export class RowDraft {
 
   get isEmpty(): boolean {
     return this.#cells.length === 0 && this.#complexDeletions.length === 0
+  }
+
+  /** In the order written. */
+  get cells(): readonly Cell[] {
+    return this.#cells
   }
 
   /** A value, which expires when the statement has a TTL. */
@@ -64,10 +69,8 @@ export class RowDraft {
     const complexDeletions = this.#complexDeletions
       .toSorted((a, b) => a.column - b.column)
       .filter((item, index, all) => item.column !== all[index - 1]?.column)
-    const isRemoved = (cell: Cell): boolean => {
-      const complex = complexDeletions.find(({ column }) => column === cell.column)
-      return complex !== undefined && removes(complex.deletion, cell.timestampHigh, cell.timestampLow)
-    }
+    const isRemoved = (cell: Cell): boolean =>
+      removes(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
     const cells = this.#cells.filter((cell) => !isRemoved(cell)).toSorted((a, b) => compareCellPlaces(a, b) || compareCells(b, a))
     const distinct = cells.filter((cell, index) => index === 0 || compareCellPlaces(cells[index - 1] as Cell, cell) !== 0)
     return { isStatic, clustering: NO_CLUSTERING, marker, deletion: null, complexDeletions, cells: distinct }

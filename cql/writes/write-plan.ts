@@ -8,8 +8,8 @@
 // and hands them to `encode`.
 import { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
+import type { ReadCommand } from "../../data/read-command.ts"
 import type { Row } from "../../data/row.ts"
-import { mergeRows } from "../../data/reconcile.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { EncodeContext, PriorRead, PriorRows, WritePlan } from "../plan.ts"
@@ -22,7 +22,8 @@ import { checkClusteringSize } from "../statements/equal-values.ts"
 import type { BindVariables } from "../statements/bind-variables.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Conditions } from "./cas-conditions.ts"
-import { ExistingRow, ExistingRows, rowsCommand } from "./existing-rows.ts"
+import { applyOperations } from "./drafted-row.ts"
+import { ExistingRead, type ExistingRow, ExistingRows, rowsCommand } from "./existing-rows.ts"
 import { RowDraft, deletionBefore } from "./row-draft.ts"
 import { boundKeys, boundSlices, checkProduct } from "../select/select-targets.ts"
 import type { SimpleWrite } from "./simple-write.ts"
@@ -53,14 +54,15 @@ export interface WriteDefinition {
 /** The rows that one statement starts from, by partition key. */
 class StatementPriorRows implements PriorRows {
   readonly reads: PriorRead[] = []
-  readonly #byKey = new Map<string, ExistingRows>()
+  readonly #byKey = new Map<string, ExistingRead>()
 
-  add(key: Buffer, read: PriorRead, rows: ExistingRows): void {
+  add(key: Buffer, command: ReadCommand, rows: ExistingRows): void {
+    const read = new ExistingRead(key, command, rows)
     this.reads.push(read)
-    this.#byKey.set(key.toString("latin1"), rows)
+    this.#byKey.set(key.toString("latin1"), read)
   }
   of(key: Buffer): ExistingRows | null {
-    return this.#byKey.get(key.toString("latin1")) ?? null
+    return this.#byKey.get(key.toString("latin1"))?.sink ?? null
   }
 }
 
@@ -98,7 +100,7 @@ export class ModificationPlan implements WritePlan {
     if (!this.readsFirst) return prior
     for (const key of this.#keys(values)) {
       const rows = new ExistingRows(this.table, nowSeconds)
-      prior.add(key, { command: rowsCommand(this.table, key, this.namesRows ? this.clusterings(values) : [], nowSeconds), sink: rows }, rows)
+      prior.add(key, rowsCommand(this.table, key, this.namesRows ? this.clusterings(values) : [], nowSeconds), rows)
     }
     return prior
   }
@@ -172,15 +174,11 @@ export class ModificationPlan implements WritePlan {
     const operations = this.definition.operations.filter(({ column }) => column.kind === "static")
     if (operations.length === 0) return draft
     const times = this.definition.target.clustering.length === 0 ? 1 : this.clusterings(values).length
-    if (times > 0) this.#apply(operations, draft, values, existing)
+    if (times > 0) applyOperations(operations, draft, values, existing)
     // What starts from the row as it was does the same each time.
     const repeated = operations.filter(({ needsRead }) => needsRead !== true)
-    for (let count = 1; count < times; count++) this.#apply(repeated, draft, values, existing)
+    for (let count = 1; count < times; count++) applyOperations(repeated, draft, values, existing)
     return draft
-  }
-
-  #apply(operations: readonly Operation[], draft: RowDraft, values: BoundValues, existing: ExistingRow | null): void {
-    for (const operation of operations) operation.apply(draft, values, operation.needsRead === true && !draft.isEmpty ? after(existing, draft) : existing)
   }
 
   #writesRows(regulars: readonly Operation[]): boolean {
@@ -191,7 +189,7 @@ export class ModificationPlan implements WritePlan {
   #regularRows(operations: readonly Operation[], clusterings: readonly Uint8Array[], values: BoundValues, time: WriteTime, existing: ExistingRow | null): Row[] {
     const { marksRows } = this.definition
     const draft = new RowDraft(time)
-    this.#apply(operations, draft, values, existing)
+    applyOperations(operations, draft, values, existing)
     if (!(marksRows ? this.namesRows : !draft.isEmpty)) return []
     return rowsAt(clusterings, draft.build(false, marksRows ? draft.marker() : null))
   }
@@ -234,12 +232,6 @@ export class ModificationPlan implements WritePlan {
     }
     return slices.length === 0 ? null : ({ writer }) => { for (const slice of slices) writer.rangeTombstone({ ...slice, deletion }) }
   }
-}
-
-/** The row as it is once what the statement has said so far is done: `l = [0] + l, l[1] = 9` counts the 0. */
-function after(existing: ExistingRow | null, draft: RowDraft): ExistingRow | null {
-  const row = mergeRows([...(existing === null ? [] : [existing.row]), { ...draft.build(false, null), isStatic: existing?.row.isStatic ?? false }], null)
-  return row === null ? null : new ExistingRow(row, draft.time.nowSeconds)
 }
 
 /** IN writes the same cells many times, and all of them are encoded before any size is known. */

@@ -4,7 +4,10 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import { ROW } from "./memtable-layout.ts"
-import { type Memtable, addFragments, addRangeTombstones, hasExtras, hasRangeTombstones, nextWithToken, partitionDeletion, partitionKey, staticRow, tombstoneCount } from "./memtable.ts"
+import {
+  type Memtable, addFragments, addRangeTombstones, hasExtras, hasRangeTombstones, nextWithToken, partitionDeletion,
+  partitionKey, staticRow, tombstoneCount, tombstoneRewrites,
+} from "./memtable.ts"
 import type { TokenCursor } from "./partition-index.ts"
 import type { PartitionCursor, PartitionSource, TombstoneStamp } from "../merge/partition-source.ts"
 import type { Fragments } from "../merge/row-merge.ts"
@@ -18,7 +21,7 @@ const FIRST_BATCH = 8
 const LARGEST_BATCH = 128
 
 /** What reading takes of a memtable: a worker has it over the same slabs. */
-export type MemtableRows = Pick<Memtable, "arena" | "rows" | "tombstoneRewrites">
+export type MemtableRows = Pick<Memtable, "arena" | "rows">
 
 export class MemtableSource implements PartitionSource {
   bytes: Buffer = NO_BYTES
@@ -71,7 +74,8 @@ export class MemtableSource implements PartitionSource {
   }
   get tombstoneStamp(): TombstoneStamp {
     const memtable = this.#memtable as MemtableRows
-    return { owner: memtable, place: this.#partition, era: memtable.tombstoneRewrites, count: tombstoneCount(memtable.arena, this.#partition) }
+    const era = tombstoneRewrites(memtable.arena, this.#partition)
+    return { owner: memtable, place: this.#partition, era, count: tombstoneCount(memtable.arena, this.#partition) }
   }
   addNewestRangeTombstones(into: RangeTombstone[], most: number): void {
     addRangeTombstones(this.#arena, this.#partition, into, most)

@@ -2,8 +2,11 @@
 // token (partition-index.ts) and within a partition by clustering (row-vector.ts). There is no JavaScript object per
 // partition, row or cell; how records lie in the slabs is in memtable-layout.ts.
 //
-// A write of a row puts a fragment in front of what the row has; MAX_FRAGMENTS fragments are merged into one. A write
-// that replaces all columns of the only fragment takes its place, in its very bytes when it fits: what is read and written then
+// A write of a row puts a fragment in front of what the row has; MAX_FRAGMENTS fragments are merged into one. A much
+// larger fragment behind them is left alone until the newer ones reach half its size. A growing collection thus has
+// a logarithmic number of fragments, and N appends copy O(N log N) bytes rather than O(N^2).
+//
+// A write that replaces all columns of the only fragment takes its place, in its very bytes when it fits: what is read and written then
 // lies together (a third less time than with a new place for each overwrite, and no memory). Other bytes that are no longer
 // used stay in the slabs until the flush, and count.
 //
@@ -18,7 +21,7 @@ import { FLAG, clusteringEnd, clusteringStart, decodeRangeTombstone, encodeRange
 import type { TableSchema } from "../../data/schema.ts"
 import { LowestTimestamp } from "./lowest-timestamp.ts"
 import type { MemorySpace } from "./memory-space.ts"
-import { EXTRAS, MAX_FRAGMENTS, PARTITION, ROW } from "./memtable-layout.ts"
+import { EXTRAS, MAX_FRAGMENTS, PARTITION, ROW, SMALL_FRAGMENT_BYTES } from "./memtable-layout.ts"
 import { PartitionIndex } from "./partition-index.ts"
 import { Fragments, mayShadowItself, mergeToBytes, replaces } from "../merge/row-merge.ts"
 import { RowVector } from "./row-vector.ts"
@@ -39,8 +42,6 @@ export class Memtable {
   firstSegment = Number.POSITIVE_INFINITY
   frozen = false
   readonly lowest = new LowestTimestamp()
-  /** Rises when the range tombstones of some partition are written anew. */
-  tombstoneRewrites = 0
   readonly #fragments = new Fragments()
   /** Small until a merge needs it: most tables never merge. */
   readonly #scratch = new ByteWriter(64)
@@ -137,8 +138,9 @@ export class Memtable {
     const count = ints[extrasAt + EXTRAS.tombstoneCount] as number
     ints[extrasAt + EXTRAS.tombstones] = this.#newItem(source, at, ints[extrasAt + EXTRAS.tombstones] as number)
     ints[extrasAt + EXTRAS.tombstoneCount] = count + 1
-    // A power of two: the rewriting costs a constant per tombstone even when they all stay disjoint.
-    if (count + 1 >= TOMBSTONES_BEFORE_REWRITE && (count & (count + 1)) === 0) this.#rewriteTombstones(partition, ints, extrasAt)
+    // The list must double between rewrites, so their cost is spread over as many new tombstones as they read.
+    const threshold = Math.max(TOMBSTONES_BEFORE_REWRITE, 2 * (ints[extrasAt + EXTRAS.rewrittenCount] as number))
+    if (count + 1 >= threshold) this.#rewriteTombstones(partition, ints, extrasAt)
   }
 
   putPartitionDeletion(partition: number, deletion: Deletion): void {
@@ -191,7 +193,7 @@ export class Memtable {
     }
   }
 
-  /** The row's new head: the fragment in front of `older`, or all of them merged when there are many. */
+  /** The row's new head: the fragment in front of `older`, or merged with them when there are many. */
   #chain(older: number, source: Buffer, at: number): number {
     const slab = slabOf(older)
     const ints = this.arena.ints[slab] as Int32Array
@@ -201,19 +203,36 @@ export class Memtable {
       const olderAt = byteOf(older) + ROW.byte
       if (replaces(this.table, source, at, bytes, olderAt)) {
         const size = itemSize(source, at)
-        if (size > roomOf(itemSize(bytes, olderAt))) return this.#newRow(source, at, 0, 1)
+        const behind = ints[intOf(older) + ROW.next] as number
+        if (size > roomOf(itemSize(bytes, olderAt))) return this.#newRow(source, at, behind, 1)
         source.copy(bytes, olderAt, at, at + size)
         return older
       }
     }
     if (count + 1 < MAX_FRAGMENTS) return this.#newRow(source, at, older, count + 1)
+    return this.#mergeNewest(older, source, at)
+  }
+
+  /** Merges the fragment with all written since the last merge, and with older ones unless they are much larger. */
+  #mergeNewest(older: number, source: Buffer, at: number): number {
     const fragments = this.#fragments
     fragments.clear()
     fragments.add(source, at)
-    addFragments(this.arena, older, fragments)
+    let mergedBytes = itemSize(source, at)
+    let rest = older
+    while (rest !== 0) {
+      const bytes = this.arena.buffers[slabOf(rest)] as Buffer
+      const restAt = byteOf(rest) + ROW.byte
+      const size = itemSize(bytes, restAt)
+      const isSinceLastMerge = fragments.count < MAX_FRAGMENTS - 1
+      if (!isSinceLastMerge && size > SMALL_FRAGMENT_BYTES && size > 2 * mergedBytes) break
+      fragments.add(bytes, restAt)
+      mergedBytes += size
+      rest = (this.arena.ints[slabOf(rest)] as Int32Array)[intOf(rest) + ROW.next] as number
+    }
     this.#scratch.reset()
     if (!mergeToBytes(this.table, fragments, null, this.#scratch)) return older
-    return this.#newRow(this.#scratch.buffer, 0, 0, 1)
+    return this.#newRow(this.#scratch.buffer, 0, rest, 1)
   }
 
   #newRow(source: Buffer, at: number, older: number, fragments: number): number {
@@ -246,7 +265,6 @@ export class Memtable {
   }
 
   #rewriteTombstones(partition: number, ints: Int32Array, extrasAt: number): void {
-    this.tombstoneRewrites++
     const all: RangeTombstone[] = []
     addRangeTombstones(this.arena, partition, all)
     const disjoint = disjointRangeTombstones(all, null, this.table.compareClustering)
@@ -259,6 +277,8 @@ export class Memtable {
     }
     ints[extrasAt + EXTRAS.tombstones] = head
     ints[extrasAt + EXTRAS.tombstoneCount] = disjoint.length
+    ints[extrasAt + EXTRAS.rewrittenCount] = disjoint.length
+    ints[extrasAt + EXTRAS.rewrites] = (ints[extrasAt + EXTRAS.rewrites] as number) + 1
   }
 }
 
@@ -299,6 +319,12 @@ export function hasRangeTombstones(arena: SlabArena, partition: number): boolean
 export function tombstoneCount(arena: SlabArena, partition: number): number {
   const extras = extrasOf(arena, partition)
   return extras === 0 ? 0 : ((arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.tombstoneCount] as number)
+}
+
+/** How often the partition's range tombstones were rewritten as disjoint ones. */
+export function tombstoneRewrites(arena: SlabArena, partition: number): number {
+  const extras = extrasOf(arena, partition)
+  return extras === 0 ? 0 : ((arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.rewrites] as number)
 }
 
 /** Adds the partition's range tombstones, in no order; only those that came last when `most` is less than all. */

@@ -184,7 +184,8 @@ export class CellMerge {
       winner = cursor
       first = index
     }
-    if (winner.column === NO_COLUMN) return false
+    const { column } = winner
+    if (column === NO_COLUMN) return false
     if (!isCovered(winner.bytes, winner.timestampAt, covering)) this.#take(winner, first)
     for (let index = 0; index < this.#count; index++) {
       const cursor = cursors[index] as CellCursor
@@ -192,7 +193,24 @@ export class CellMerge {
     }
     // Last: the others were compared with it.
     winner.next()
+    if (winner.column === column) this.#takeRun(winner, first, covering)
     return true
+  }
+
+  /**
+   * Takes the cursor's cells for as long as they come before those of all other cursors. A large collection lies in
+   * many fragments, and this costs one comparison for a cell instead of two for each fragment.
+   */
+  #takeRun(cursor: CellCursor, index: number, covering: Deletion | null): void {
+    let least: CellCursor | null = null
+    for (let other = 0; other < this.#count; other++) {
+      const candidate = this.#cursors[other] as CellCursor
+      if (other !== index && (least === null || comparePlaces(candidate, least) < 0)) least = candidate
+    }
+    while (cursor.column !== NO_COLUMN && (least === null || comparePlaces(cursor, least) < 0)) {
+      if (!isCovered(cursor.bytes, cursor.timestampAt, covering)) this.#take(cursor, index)
+      cursor.next()
+    }
   }
 
   #take(cell: CellCursor, index: number): void {

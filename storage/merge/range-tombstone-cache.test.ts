@@ -1,4 +1,5 @@
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
+import { pushAll } from "../../data/arrays.ts"
 import { disjointRangeTombstones } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { PartitionSource } from "./partition-source.ts"
@@ -22,7 +23,7 @@ class Source {
   }
   addRangeTombstones(into: RangeTombstone[]): void {
     this.wholeReads++
-    into.push(...this.tombstones)
+    pushAll(into, this.tombstones)
   }
   addNewestRangeTombstones(into: RangeTombstone[], most: number): void {
     into.push(...this.tombstones.slice(this.tombstones.length - most))
@@ -129,4 +130,34 @@ test("all tables share one budget, also with lists that grow; the list used long
   check(ofIdle, [idle])
   for (const cache of caches) cache.clear()
   expect(space.bytes).toBe(0)
+})
+
+test("an older tombstone that spans 70,000 others is added to the list", () => {
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 28))
+  const source = new Source()
+  for (let index = 0; index < 70_000; index++) source.tombstones.push(tombstone(10 * index, 10 * index + 5, 2))
+  const count = (): number => cache.of([source] as unknown as PartitionSource[], null, TABLE).length
+  expect(count()).toBe(70_000)
+  source.tombstones.push(tombstone(0, 700_000, 1))
+  expect(count()).toBe(140_000)
+})
+
+test("many tombstones under one that covers them are read once", () => {
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
+  const source = manyOf(1)
+  source.tombstones.push(tombstone(0, 10 * MANY, 2))
+  check(cache, [source])
+  check(cache, [source])
+  expect(source.wholeReads).toBe(1)
+})
+
+test("many new tombstones that each span the list are sorted in together", () => {
+  const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
+  const source = manyOf(1000)
+  check(cache, [source])
+  for (let timestamp = 1; timestamp <= MANY; timestamp++) source.tombstones.push(tombstone(0, 10 * MANY, timestamp))
+  const compareClustering = vi.fn(TABLE.compareClustering)
+  cache.of([source] as unknown as PartitionSource[], null, { ...TABLE, compareClustering })
+  expect(compareClustering.mock.calls.length).toBeLessThan(100 * MANY)
+  check(cache, [source])
 })

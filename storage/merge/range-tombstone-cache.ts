@@ -9,7 +9,7 @@
 //
 // Partitions with few range tombstones are not kept: making their list costs less than looking for it.
 import { Buffer } from "../../runtime/pure.ts"
-import { addDisjoint, compareDeletions, disjointRangeTombstones } from "../../data/range-tombstones.ts"
+import { addAllDisjoint, compareDeletions, disjointRangeTombstones } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { PartitionSource, TombstoneStamp } from "./partition-source.ts"
@@ -62,9 +62,13 @@ export class TombstoneSpace {
 
 /** As `disjointRangeTombstones`, of all sources. */
 export function disjointTombstonesOf(sources: readonly PartitionSource[], deletion: Deletion | null, table: TableSchema): RangeTombstone[] {
+  return disjointRangeTombstones(tombstonesOf(sources), deletion, table.compareClustering)
+}
+
+function tombstonesOf(sources: readonly PartitionSource[]): RangeTombstone[] {
   const all: RangeTombstone[] = []
   for (const source of sources) source.addRangeTombstones(all)
-  return disjointRangeTombstones(all, deletion, table.compareClustering)
+  return all
 }
 
 export class RangeTombstoneCache {
@@ -83,8 +87,10 @@ export class RangeTombstoneCache {
         if (sameDeletion(list.deletion, deletion) && areOfOne(list.stamps, stamps)) return this.#bring(list, sources, stamps, table)
       }
     }
-    const tombstones = disjointTombstonesOf(sources, deletion, table)
-    if (tombstones.length < FEW) return tombstones
+    const all = tombstonesOf(sources)
+    const tombstones = disjointRangeTombstones(all, deletion, table.compareClustering)
+    // Many may come to a few, when one deletion covers the others; reading them all is the cost.
+    if (all.length < FEW && tombstones.length < FEW) return tombstones
     const bytes = bytesOf(tombstones)
     if (bytes > this.#space.limitBytes) return tombstones
     const stamps = sources.map((source) => source.tombstoneStamp)
@@ -106,7 +112,7 @@ export class RangeTombstoneCache {
       const newest: RangeTombstone[] = []
       if (known === undefined) source.addRangeTombstones(newest)
       else if (known.count < stamp.count) source.addNewestRangeTombstones(newest, stamp.count - known.count)
-      for (const tombstone of newest) addDisjoint(list.tombstones, ownTombstone(tombstone), list.deletion, table.compareClustering)
+      addAllDisjoint(list.tombstones, newest.map(ownTombstone), list.deletion, table.compareClustering)
       // Each may have cut an older one in two.
       bytes += 2 * bytesOf(newest)
     })
