@@ -38,9 +38,11 @@ import { ViewJobs } from "../coordinator/view-jobs/view-jobs.ts"
 import { ViewPressure } from "../coordinator/views/pressure.ts"
 import { refreshedAt } from "../coordinator/views/view-state.ts"
 import { ViewManager } from "../coordinator/views/view-manager.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../data/internal-sizes.ts"
 import type { CompactionRecord, LocalStore } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
 import { kindOfError } from "../runtime/bugs.ts"
+import { storeSizes } from "../storage/tables/store-options.ts"
 import { DiskError } from "../runtime/disk.ts"
 import type { NodeNetwork } from "../runtime/network.ts"
 import { assert } from "../runtime/pure.ts"
@@ -90,6 +92,7 @@ interface Base {
   readonly network: NodeNetwork & Partial<NodeActivity["network"]>
   readonly startedMicros: number
   readonly bugs: BugLog
+  readonly sizes: InternalSizes
 }
 
 /** The cluster as this node knows it. */
@@ -170,7 +173,8 @@ export async function wireNode(ports: NodePorts, given: NodeConfig, log: Log, ev
   const saved = readMembership(disk, config.dataDirectory)
   const network = await ports.openNetwork(identity, { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" })
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
-  return wireParts({ ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }, membership, events)
+  const base = { ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }
+  return wireParts({ ...base, sizes: config.sizes ?? DEFAULT_SIZES }, membership, events)
 }
 
 async function wireParts(base: Base, membership: Membership, events: NodeEvents): Promise<NodeParts> {
@@ -252,7 +256,7 @@ async function wireStorage(base: Base, cluster: ClusterParts, failures: FailureP
     disk, clock, jobs, directory: `${config.dataDirectory}/data`, hostId: identity.hostId, clusterName: config.clusterName,
     options: {
       tables: storedTables(metadata.current()), nextTableId: metadata.state().schema.nextTableId, memtableSpaceBytes: config.memtableSpaceBytes,
-      partitionLimits: guardrails.partitionLimits, ...storeOptionsOf(config.storage),
+      partitionLimits: guardrails.partitionLimits, ...storeOptionsOf(config.storage), ...storeSizes(base.sizes),
     },
     events: {
       obligation: (bytes, position) => views.obligation(bytes, position),
@@ -277,7 +281,7 @@ async function wireStorage(base: Base, cluster: ClusterParts, failures: FailureP
   const hints = new Hints({
     disk, clock, directory: `${config.dataDirectory}/hints`, metadata, liveness: heartbeats, log: (line) => log.warn(line), diskFailed: failures.diskFailed,
     pace, maxWindowMs: config.storage.maxHintWindowMs, maxBytesPerPeer: config.storage.maxHintsBytesPerHost || Infinity,
-    syncsBeforeAck: config.storage.commitlogSync !== "periodic",
+    syncsBeforeAck: config.storage.commitlogSync !== "periodic", sizes: base.sizes,
   })
   const changes = new ChangeLog({ disk, clock, metadata, log, dataDirectory: config.dataDirectory, settings: config.storage })
   return { failures, store, changes, local, views, hints, pace, guardrails, repairRecords, purgeGuard }
@@ -294,7 +298,7 @@ function purgeableByClocks({ ports: { clock } }: Base, { metadata, purgeLagSecon
 function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
   const { store, local, views, hints } = storage
   const { self, router, metadata, voided, waiting, heartbeats } = cluster
-  const { ports, config, network, bugs } = base
+  const { ports, config, network, bugs, sizes } = base
   const { clock, disk, random, jobs } = ports
   const { operations } = store
   // A simulation has no threads and sockets to count.
@@ -315,12 +319,13 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     self, store: local, router, metadata, liveness: heartbeats, clock, random: random.child("coordinator"), hints, voided, waiting, derive: views.derive, virtualTables: createVirtualTables(system),
     viewWaits: views.synchronous, timeouts, changes: storage.changes, maxMutationBytes: maxMutationBytes(config.storage), reportBug: bugs.report,
     bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() }, writesSettled: () => local.writesSettled(),
-    figureSizes: config.figureSizes, syncsBeforeAck: config.storage.commitlogSync !== "periodic",
+    sizes, figureSizes: config.figureSizes, syncsBeforeAck: config.storage.commitlogSync !== "periodic",
     ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
     ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
   })
   const repairing = wireRepairs({
     self, store: local, records: storage.repairRecords, router, metadata, liveness: heartbeats, waiting, clock, random: random.child("repair"), reportBug: bugs.report, coordinator, config,
+    sizes,
     files: operations ?? null, compile: (text) => compileStatement(text, metadata.current().schema, null, functions), log: (line) => base.log.info(line),
   })
   const mover = new Mover({
@@ -332,7 +337,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     autoSnapshot: async (table, name) => {
       if (config.autoSnapshot && operations !== undefined) await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
     },
-    owesViews: () => views.pending > 0,
+    sizes, owesViews: () => views.pending > 0,
     owes: async () => [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
   })
   const viewParts = wireViewWork(base, cluster, storage, coordinator)

@@ -9,6 +9,7 @@ import { RepairSchedule } from "../coordinator/repair/repair-schedule.ts"
 import { Repairs } from "../coordinator/repair/repairs.ts"
 import type { TimedStore } from "../coordinator/requests/timed-store.ts"
 import type { NodeConfig } from "./settings/config.ts"
+import type { InternalSizes } from "../data/internal-sizes.ts"
 
 export interface RepairingParts {
   readonly repairs: Repairs
@@ -24,6 +25,7 @@ export interface WireRepairsOptions extends Omit<DigestExchangeOptions, "writesO
   readonly compile: (text: string) => Prepared
   readonly log: (line: string) => void
   readonly config: NodeConfig
+  readonly sizes: InternalSizes
 }
 
 export function wireRepairs(options: WireRepairsOptions): RepairingParts {

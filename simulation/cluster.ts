@@ -7,6 +7,7 @@
 //
 // Simulated time passes only while one of these promises is waited for. A failure names the seed and how to run it again.
 import type { Consistency, RequestError } from "../cql/errors.ts"
+import type { InternalSizes } from "../data/internal-sizes.ts"
 import type { RowSink } from "../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../data/read-command.ts"
 import type { Deletion } from "../data/row.ts"
@@ -37,6 +38,8 @@ export interface ClusterOptions {
   readonly inMemory?: boolean
   /** Small segments, say, so that something happens. */
   readonly storeOptions?: Partial<StoreOptions>
+  /** Of every node, unless `configure` gives it others; unset: as in production. See shrunken-sizes.ts. */
+  readonly sizes?: InternalSizes
   /** Gets what nodes log as errors; unset: that fails the run. */
   readonly onError?: (line: string) => void
   /** See SimulatedNodeOptions. */
@@ -207,9 +210,10 @@ export class SimulatedCluster {
   }
   /** As `restart`, without letting time pass. */
   async startNode(node: number): Promise<void> {
-    const { configure, storeOptions = {}, warned = null, onError, metadataLagMs, ports } = this.#options
+    const { configure, storeOptions = {}, warned = null, onError, metadataLagMs, ports, sizes } = this.#options
+    const config = { ...(sizes === undefined ? {} : { sizes }), ...configure?.(node) }
     this.#nodes.set(node, await SimulatedNode.start(this.simulation.start(node), {
-      memory: this.#memoryOf(node), storeOptions, warned, config: configure?.(node) ?? {}, ...(ports === undefined ? {} : { ports }),
+      memory: this.#memoryOf(node), storeOptions, warned, config, ...(ports === undefined ? {} : { ports }),
       ...(onError === undefined ? {} : { onError }), ...(metadataLagMs === undefined ? {} : { metadataLagMs }),
     }))
   }

@@ -38,11 +38,12 @@ import { applyMutation, checkMutation } from "./apply/mutation-apply.ts"
 import { EVERY_ROW } from "./merge/partition-merge.ts"
 import { ReadFailures } from "./tables/read-failures.ts"
 import { ReadRun, asBuffer } from "./read/read-run.ts"
-import { StoreCursor } from "./read/store-cursor.ts"
+import { type Read, StoreCursor } from "./read/store-cursor.ts"
 import { StoreOperations } from "./store-operations.ts"
 import type { StoreState } from "./tables/store-state.ts"
 import type { TableFiles } from "./tables/table-files.ts"
 import { TableStore } from "./tables/table-store.ts"
+import { TurnBudget } from "../runtime/turn-budget.ts"
 
 interface WaitingMutation {
   readonly copy: Buffer
@@ -58,7 +59,7 @@ export class Store implements LocalStore {
   readonly #writes: DerivedWrites
   /** Reads that are not running; a sink may start another read. */
   readonly #idleRuns: ReadRun[] = []
-  readonly #directReader = new DirectReader()
+  readonly #directReader: DirectReader
   readonly #nearestReader: NearestReader
   /** Of log segments with obligations that the owner has not taken yet. */
   readonly #replayHolds: SegmentHold[]
@@ -71,6 +72,7 @@ export class Store implements LocalStore {
 
   constructor(state: StoreState, files: TableFiles, replayHolds: SegmentHold[]) {
     this.#state = state
+    this.#directReader = new DirectReader(state.options.rowsPerShare)
     this.#log = state.log
     this.#tables = state.tables
     this.#space = state.space
@@ -206,7 +208,9 @@ export class Store implements LocalStore {
 
   cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor {
     const { schema } = this.#table(table, "a cursor")
-    return new StoreCursor(schema, range, from, (command, sink, isEnough) => this.#range(this.#table(table, "a cursor"), command, sink, isEnough))
+    const read: Read = (command, sink, isEnough) => this.#range(this.#table(table, "a cursor"), command, sink, isEnough)
+    const { clock, options } = this.#state
+    return new StoreCursor(schema, range, from, read, options, new TurnBudget(clock, options.rowsPerShare))
   }
 
   onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
@@ -316,7 +320,7 @@ export class Store implements LocalStore {
   }
 
   #run(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): Maybe<void> {
-    const run = this.#idleRuns.pop() ?? new ReadRun(this.#state.options.rowsPerShare)
+    const run = this.#idleRuns.pop() ?? new ReadRun(this.#state.options.rowsPerShare, this.#state.clock)
     run.begin(command, sink, isEnough)
     if (!this.#runShare(run, command)) return this.#runOn(run, command)
     this.#idleRuns.push(run)

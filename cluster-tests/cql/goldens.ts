@@ -1,20 +1,27 @@
 // What the two test files of golden statements share.
 import { expect, test } from "vitest"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 import { goldenFiles, writeGoldenFile } from "./golden-file.ts"
 import { outputOf, runGoldenFile } from "./golden-run.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 
 /** UPDATE_GOLDENS=1 rewrites the files on the cluster they ask for, else on one node: commit only what you can explain. */
 const UPDATE = process.env["UPDATE_GOLDENS"] === "1"
+const SIZES_SEED = Number(process.env["SIMULATION_SEED"] ?? 0)
 
 /** Every golden file that fits a cluster of so many nodes, each with all its replicas on all nodes. */
 export function testGoldens(nodes: number): void {
   for (const flushAfterWrites of [false, true]) {
     for (const file of goldenFiles()) {
       if (file.cluster !== null && file.cluster.nodes !== nodes) continue
-      test(`${file.name}${flushAfterWrites ? ", everything flushed after every write" : ""}`, async () => {
+      const variant = flushAfterWrites ? ", everything flushed after every write, shrunken sizes" : ""
+      test(`${file.name}${variant}`, async () => {
         const { cluster, hasViewExtensions } = file
-        const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes, replicationFactor: cluster?.replicationFactor ?? nodes, flushAfterWrites, hasViewExtensions, logins: cluster?.logins === true })
+        const backEnd = await SimulatedBackEnd.start({
+          seed: 1, nodes, replicationFactor: cluster?.replicationFactor ?? nodes, flushAfterWrites, hasViewExtensions,
+          logins: cluster?.logins === true,
+          sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),
+        })
         const outputs = (await runGoldenFile(file, backEnd)).map(outputOf)
         if (UPDATE && !flushAfterWrites && nodes === (file.cluster?.nodes ?? 1)) {
           writeGoldenFile(file, outputs)

@@ -12,6 +12,7 @@ import { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { AnswerText } from "../../simulation/client/answer-text.ts"
 import { CqlClient, type Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd, FaultCommands } from "./golden-run.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 
 const SETTLE_STEP_MS = 20
 const MAX_SETTLE_STEPS = 3000
@@ -24,6 +25,8 @@ export interface SimulatedBackEndOptions {
   readonly flushAfterWrites: boolean
   /** materialized_view_extensions_enabled; absent: no. */
   readonly hasViewExtensions?: boolean
+  /** Of internal pages, chunks and batches; unset: as in production. See simulation/shrunken-sizes.ts. */
+  readonly sizes?: InternalSizes
   /** Clients log in, and may do what they were granted. */
   readonly logins?: boolean
   /** Gets what nodes log as errors; unset: that fails the run. */
@@ -57,9 +60,9 @@ export class SimulatedBackEnd implements BackEnd {
   }
 
   static async start(options: SimulatedBackEndOptions): Promise<SimulatedBackEnd> {
-    const { seed, nodes, onError, hasViewExtensions = false, logins = false } = options
+    const { seed, nodes, onError, hasViewExtensions = false, logins = false, sizes = DEFAULT_SIZES } = options
     const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "cassandra", hashRounds: 4 }
-    const configure = (): Partial<NodeConfig> => ({ hasViewExtensions, ...(logins ? { security } : {}) })
+    const configure = (): Partial<NodeConfig> => ({ hasViewExtensions, sizes, ...(logins ? { security } : {}) })
     const cluster = await SimulatedCluster.start({ seed, nodes, simulation: { bodies: { flush, ingest, compact, password } }, configure, ...(onError === undefined ? {} : { onError }) })
     return new SimulatedBackEnd(cluster, options)
   }

@@ -26,7 +26,6 @@ import { BatchSink, type LoggedBatch, batchCommand, batchesCommand } from "./bat
 import type { KeptBatches } from "./kept-batches.ts"
 
 const INTERVAL_MS = 10_000
-const PAGE = 100
 const AT_A_TIME = 16
 const MIN_GRACE_SECONDS = 60
 const MAX_REMEMBERED = 10_000
@@ -98,19 +97,23 @@ export class BatchReplay {
   }
 
   async *#allPages(table: TableSchema): AsyncGenerator<BatchSink> {
+    const { batchLogPage } = this.#deps.sizes
     let after: ReadCommand["after"] = null
     do {
       const page: BatchSink = new BatchSink(table, (id) => this.#kept.seen(id))
-      await this.#deps.store.read(batchesCommand(table, PAGE, after), page)
+      await this.#deps.store.read(batchesCommand(table, batchLogPage, after), page)
       yield page
-      after = page.count < PAGE ? null : page.last
+      after = page.count < batchLogPage ? null : page.last
     } while (after !== null && !this.#stopped)
   }
 
   async *#pagesOf(table: TableSchema, ids: readonly Buffer[]): AsyncGenerator<BatchSink> {
-    for (let from = 0; from < ids.length && !this.#stopped; from += PAGE) {
+    const { batchLogPage } = this.#deps.sizes
+    for (let from = 0; from < ids.length && !this.#stopped; from += batchLogPage) {
       const page = new BatchSink(table, (id) => this.#kept.seen(id))
-      for (const id of ids.slice(from, from + PAGE)) await this.#deps.store.read(batchCommand(table, id), page)
+      for (const id of ids.slice(from, from + batchLogPage)) {
+        await this.#deps.store.read(batchCommand(table, id), page)
+      }
       yield page
     }
   }

@@ -31,9 +31,6 @@ import { type Boundary, compareEnds } from "./spans.ts"
 
 /** The level below the lowest spans. */
 const ENTRIES = -1
-const ENTRIES_PER_COMMAND = 1000
-/** Of one read. */
-const QUESTIONS_AT_ONCE = 8
 
 export interface GroupReadParts {
   readonly deps: CoordinatorDeps
@@ -79,7 +76,7 @@ export class GroupRead {
   async #read(): Promise<Figures | null> {
     try {
       while (this.#open.length > 0) {
-        const questions = this.#open.splice(-QUESTIONS_AT_ONCE)
+        const questions = this.#open.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
         await Promise.all(questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))))
         // This node's own answers come at once: others are served in between, also when a statement reads thousands of groups.
         await turnEnd(this.#parts.deps.clock)
@@ -127,9 +124,9 @@ export class GroupRead {
     this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
     let rows = 0
     const sink = liveRows((bytes, from) => {
-      if (rows === ENTRIES_PER_COMMAND) return
+      if (rows === deps.sizes.groupCommandEntries) return
       this.#counter.add(this.#total, question.key, bytes, from, this.#command.nowSeconds)
-      if (++rows < ENTRIES_PER_COMMAND) return
+      if (++rows < deps.sizes.groupCommandEntries) return
       const start = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
       if (compareEnds(this.#command.table, start, question.end) < 0) this.#open.push({ ...question, start })
     })
@@ -144,7 +141,8 @@ export class GroupRead {
     const { token, key, level } = question
     return {
       table, nowSeconds, target: { kind: "partition", token, key }, slices: [sliceOf(question)], reversed: false, after: null,
-      limit: ENTRIES_PER_COMMAND, perPartitionLimit: NO_LIMIT, figures: level === ENTRIES ? undefined : level,
+      limit: this.#parts.deps.sizes.groupCommandEntries, perPartitionLimit: NO_LIMIT,
+      figures: level === ENTRIES ? undefined : level,
     }
   }
 }

@@ -29,7 +29,6 @@ import { isVoid } from "../writes/local-writes.ts"
 import { type HintRecord, decodeHint } from "./hint-file.ts"
 import type { HintFile, PeerHints } from "./peer-hints.ts"
 
-const AT_A_TIME = 64
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 
@@ -48,6 +47,8 @@ export interface HintDeliveryOptions {
   readonly log: (line: string) => void
   readonly diskFailed: (error: DiskError) => void
   readonly deliver: DeliverHint
+  /** Hints in flight at once. */
+  readonly batch: number
   readonly pace: Pace
   /** What is buffered goes to its files. */
   readonly writeOut: () => void
@@ -100,7 +101,7 @@ export class HintDelivery {
         // A torn tail: the file ends here.
         if (end === file.deliveredTo) break
         file.deliveredTo = end
-        if (end < content.length) await this.#options.pace.take(AT_A_TIME)
+        if (end < content.length) await this.#options.pace.take(this.#options.batch)
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
@@ -120,7 +121,7 @@ export class HintDelivery {
     const hints: HintRecord[] = []
     const waiting: Promise<Answer>[] = []
     let at = file.deliveredTo
-    while (waiting.length < AT_A_TIME) {
+    while (waiting.length < this.#options.batch) {
       const hint = decodeHint(content, at)
       if (hint === null) break
       at = hint.end

@@ -10,6 +10,7 @@
 //
 // INVARIANT: no hint is for a view's table.
 import { CorruptionError } from "../../data/bytes.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { type Disk, DiskError } from "../../runtime/disk.ts"
@@ -23,6 +24,7 @@ import { HINT_HEADER_SIZE, type HintHeader, decodeHintHeader } from "./hint-file
 import { PeerHints, parseHintFileName } from "./peer-hints.ts"
 
 export interface HintsOptions {
+  readonly sizes?: InternalSizes
   readonly disk: Disk
   /** Made when missing. */
   readonly directory: string
@@ -163,7 +165,10 @@ export class Hints implements HintSink {
   /** Delivers from now on. */
   start(deliver: DeliverHint): void {
     const { disk, clock, metadata, log, diskFailed, pace = NO_PACE, intervalMs = INTERVAL_MS } = this.#options
-    this.#delivery = new HintDelivery({ disk, clock, metadata, log, diskFailed, deliver, pace, writeOut: () => this.writeOut(), isStopped: () => this.#isHalted })
+    this.#delivery = new HintDelivery({
+      disk, clock, metadata, log, diskFailed, deliver, pace, batch: (this.#options.sizes ?? DEFAULT_SIZES).hintBatch,
+      writeOut: () => this.writeOut(), isStopped: () => this.#isHalted,
+    })
     this.#timer = clock.every(intervalMs, () => this.#tick())
     this.#tick()
   }
@@ -236,7 +241,8 @@ export class Hints implements HintSink {
   #peer(node: NodeId): PeerHints {
     let peer = this.#peers.get(node)
     if (peer === undefined) {
-      peer = new PeerHints(this.#options.disk, this.#options.directory, node)
+      const { disk, directory, sizes = DEFAULT_SIZES } = this.#options
+      peer = new PeerHints(disk, directory, node, sizes.hintFileBytes)
       this.#peers.set(node, peer)
     }
     return peer

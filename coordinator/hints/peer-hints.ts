@@ -7,8 +7,6 @@ import { assert } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { HINT_HEADER_SIZE, type HintRecord, encodeHint, encodeHintHeader } from "./hint-file.ts"
 
-const FILE_SIZE = 4 * 1024 * 1024
-
 export interface HintFile {
   readonly path: string
   readonly createdAtMicros: number
@@ -42,6 +40,7 @@ export class PeerHints {
   lostBy: string | null = null
   readonly #disk: Disk
   readonly #directory: string
+  readonly #fileBytes: number
   #sequence = 1
   /** Everything written is on the disk, or a sync that will say so has begun. */
   #isSynced = true
@@ -50,7 +49,9 @@ export class PeerHints {
   #open: OpenHints | null = null
   readonly #buffer = new ByteWriter(4096)
 
-  constructor(disk: Disk, directory: string, node: NodeId) {
+  /** A file is sealed when it has `fileBytes`. */
+  constructor(disk: Disk, directory: string, node: NodeId, fileBytes: number) {
+    this.#fileBytes = fileBytes
     this.#disk = disk
     this.#directory = directory
     this.node = node
@@ -95,7 +96,7 @@ export class PeerHints {
       this.#isSynced = false
       open.hintFile.size = open.file.size
       this.lostBy = null
-      if (open.file.size >= FILE_SIZE) this.seal()
+      if (open.file.size >= this.#fileBytes) this.seal()
     } catch (error) {
       if (error instanceof DiskError) this.bytes -= this.#buffer.length
       // A part may have been written: what comes next must not stand behind it.

@@ -39,7 +39,7 @@ export interface EntryQuery {
   readonly target: ReadCommand["target"]
   readonly slices: readonly ClusteringSlice[]
   readonly after: ReadCommand["after"]
-  /** Entries of one round. */
+  /** Entries of the first round. Each further round has twice as many, up to `indexCommandEntries`. */
   readonly batch: number
   readonly trace: Trace | null
 }
@@ -77,7 +77,9 @@ export class EntrySearch {
 
   /** Rounds of live entries, in the order of partitions and clusterings. Rejects with RequestErrors only. */
   async *search(query: EntryQuery): AsyncGenerator<readonly EntryPosition[], void> {
+    const { indexCommandEntries } = this.#parts.deps.sizes
     let after = query.after
+    let limit = Math.min(query.batch, indexCommandEntries)
     do {
       // Whoever owned the range when the read began may have removed it by now.
       if (this.#parts.view.snapshot().placement(query.search.index.table.keyspace, 0, 0).since !== query.placement.since) {
@@ -85,16 +87,17 @@ export class EntrySearch {
       }
       const command: ReadCommand = {
         table: query.search.index.table, nowSeconds: query.nowSeconds, target: query.target, slices: query.slices,
-        reversed: false, limit: query.batch, perPartitionLimit: NO_LIMIT, after,
+        reversed: false, limit, perPartitionLimit: NO_LIMIT, after,
       }
       const round: Round = await this.#parts.deps.router.tracing.run(query.trace, () => (query.isLocal ? this.#readHere(command) : this.#readReplicas(command, query)))
       yield round.positions
       after = round.after
+      limit = Math.min(2 * limit, indexCommandEntries)
     } while (after !== null)
   }
 
   async #readHere(command: ReadCommand): Promise<Round> {
-    const sink = new EntrySink(command.limit)
+    const sink = new EntrySink(command.limit, this.#parts.deps.sizes.indexSortedBytes)
     await this.#parts.deps.store.read(command, sink)
     return { positions: sink.positions, after: sink.after }
   }
@@ -135,17 +138,20 @@ function roundOf({ partitions, isCut, cutAt }: MergedAnswer): Round {
 class EntrySink implements RowSink {
   readonly positions: EntryPosition[] = []
   readonly #limit: number
+  #bytesLeft: number
   #token: Token = { high: 0, low: 0 }
   #key: Uint8Array = NO_BYTES
   #last: Buffer = NO_BYTES
 
-  constructor(limit: number) {
+  constructor(limit: number, maxBytes: number) {
+    this.#bytesLeft = maxBytes
     this.#limit = limit
   }
 
-  /** Where to go on when the limit was reached. */
+  /** Where to go on when a limit was reached. */
   get after(): ReadCommand["after"] {
-    return this.positions.length < this.#limit ? null : { token: this.#token, key: this.#key, clustering: this.#last }
+    if (this.positions.length < this.#limit && this.#bytesLeft > 0) return null
+    return { token: this.#token, key: this.#key, clustering: this.#last }
   }
 
   partition(token: Token, key: Uint8Array): void {
@@ -158,7 +164,8 @@ class EntrySink implements RowSink {
     const source = bytes as Buffer
     this.#last = Buffer.from(source.subarray(clusteringStart(from), clusteringEnd(source, from)))
     this.positions.push(decodeEntry(this.#last))
-    return true
+    this.#bytesLeft -= this.#last.length
+    return this.#bytesLeft > 0
   }
   partitionEnd(): void {}
 }

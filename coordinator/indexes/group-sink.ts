@@ -10,6 +10,7 @@ export class GroupSink implements RowSink {
   isStopped = false
   /** Rows that were passed on. */
   passed = 0
+  passedBytes = 0
   readonly #sink: RowSink
   #key: Buffer | null = null
   #hasStatic = false
@@ -40,6 +41,7 @@ export class GroupSink implements RowSink {
       this.live++
     }
     this.passed++
+    this.passedBytes += to - from
     if (!this.#sink.row(bytes, from, to, live)) this.isStopped = true
     return !this.isStopped
   }

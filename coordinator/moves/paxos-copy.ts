@@ -12,8 +12,6 @@ import type { NodeId } from "../../runtime/network.ts"
 import { CommittedUpdates, LatestProposals, type PaxosPage, paxosTable } from "../paxos/paxos-table.ts"
 import type { CopierDeps } from "./table-copy.ts"
 
-const ROWS_PER_PAGE = 200
-
 /** Rejects with the RequestError of a source, or with what the disk says. The caller makes it durable. */
 export function copyProposals(
   deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, source: NodeId,
@@ -36,7 +34,7 @@ async function applyPages(
   deps: CopierDeps, schema: Schema, range: TokenRange, source: NodeId, newPage: (nowSeconds: number) => PaxosPage,
 ): Promise<void> {
   let after: ReadCommand["after"] = null
-  for (let limit = ROWS_PER_PAGE; ; ) {
+  for (let limit = deps.sizes.paxosPageRows; ; ) {
     const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
     const page = newPage(nowSeconds)
     const command: ReadCommand = {
@@ -55,6 +53,6 @@ async function applyPages(
     for (const mutation of page.mutations) await time.apply(mutation)
     if (page.live < limit) return
     after = page.last
-    limit = Math.min(ROWS_PER_PAGE, 2 * limit)
+    limit = Math.min(deps.sizes.paxosPageRows, 2 * limit)
   }
 }

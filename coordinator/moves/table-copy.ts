@@ -1,8 +1,9 @@
 // Brings ranges of a table to this node, which is about to own them, from those who own them now.
 //
 //   1. Some ranges at a time are read page by page (page-size.ts). That is all the credit that sources have (reads/bulk-turns.ts).
-//   2. Pages become a chunk of about CHUNK_BYTES, which a worker writes as an SSTable while the next is read. Rows from which something follows
-//      (entries of views and indexes) go through the log instead, one by one: slower, and told to the views like every write.
+//   2. Pages become a chunk of about `streamChunkBytes`, which a worker writes as an SSTable while the next is read.
+//      Rows from which something follows (entries of views and indexes) go through the log instead, one by one: slower,
+//      and told to the views like every write.
 //   3. Once a chunk is durable, so is how far it reaches (checkpoint.ts): whoever is interrupted goes on from there.
 //
 // A page is bounded by the bytes that its sources examine (reads/scan-page.ts). One that keeps failing although its
@@ -10,6 +11,7 @@
 //
 // Sources (copy-sources.ts) that differ are repaired first, so that some replica has told its views of whatever is copied.
 import { ByteWriter } from "../../data/bytes.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -27,7 +29,6 @@ import { PageRetries, StreamStalledError } from "./page-retries.ts"
 import { PageSize } from "./page-size.ts"
 
 export const RANGES_AT_ONCE = 8
-const CHUNK_BYTES = 32 << 20
 const RETRY_MS = 1000
 /** Choosing the sources takes this long only if one of them was down. */
 const SOURCE_WAIT_MS = 100
@@ -43,6 +44,7 @@ export interface CopierDeps {
   readonly clock: Clock
   readonly metadata: ClusterMetadata
   readonly maxMutationBytes: number
+  readonly sizes: InternalSizes
   /** See NodeCoordinator.readFrom. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
   beginCopy(): CopyTime
@@ -109,13 +111,14 @@ export class TableCopy {
   #saving: Promise<void> | null = null
   /** Of pages that are durable. The collector does not count shared memory, and would let it pile up. */
   readonly #spare: SharedArrayBuffer[] = []
-  readonly #pageSize = new PageSize()
+  readonly #pageSize: PageSize
   #failure: unknown = null
   #stall: StreamStalledError | null = null
 
   constructor(deps: CopierDeps, plan: CopyPlan) {
     const { table, ranges } = plan
     this.#deps = deps
+    this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
     this.#left = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
     this.figures = { keyspace: table.keyspace, table: table.name, rows: 0, bytes: 0, ranges: ranges.length, rangesDone: ranges.length - this.#left.length }
@@ -167,7 +170,9 @@ export class TableCopy {
       from = found.end
       // The partition at hand may go on.
       this.#reached.set(part, from === null ? range.end : before(from.token, range.start))
-      while (this.#chunkBytes >= CHUNK_BYTES && this.#failure === null) await (this.#saving ?? this.#saveMeanwhile())
+      while (this.#chunkBytes >= this.#deps.sizes.streamChunkBytes && this.#failure === null) {
+        await (this.#saving ?? this.#saveMeanwhile())
+      }
       if (from !== null) continue
       this.figures.rangesDone++
       return

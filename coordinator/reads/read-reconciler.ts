@@ -3,6 +3,7 @@
 //
 // It reads one page: when an answer ends at its byte limit, the sink gets what is merged so far and is told the cut.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -25,10 +26,6 @@ import type { PartitionRepair } from "./read-repair.ts"
 import type { ReadReplicas } from "./read-replicas.ts"
 import { readResponse } from "./response-reader.ts"
 import type { WritePath } from "../writes/write-path.ts"
-
-/** Repairs that are in flight at once for one read, so that they fit in a link's queue and in the write timeout. */
-const REPAIRS_AT_ONCE = 1024
-const REPAIR_BYTES_AT_ONCE = 1 << 20
 
 export class ReadReconciler {
   readonly #deps: CoordinatorDeps
@@ -79,7 +76,7 @@ export class ReadReconciler {
     const { exchange, epoch } = await this.#exchange(command, replicas, consistency, trace)
     try {
       const merged = mergeAnswers(command, exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })))
-      for (const batch of batches(merged.repairs)) {
+      for (const batch of batches(merged.repairs, this.#deps.sizes)) {
         await this.#deps.router.tracing.run(trace, () => this.#repair(command, batch, epoch, replicas, consistency))
       }
       return merged
@@ -142,13 +139,13 @@ export class ReadReconciler {
   }
 }
 
-function* batches(repairs: readonly PartitionRepair[]): Generator<PartitionRepair[]> {
+function* batches(repairs: readonly PartitionRepair[], sizes: InternalSizes): Generator<PartitionRepair[]> {
   let batch: PartitionRepair[] = []
   let bytes = 0
   for (const repair of repairs) {
     batch.push(repair)
     bytes += repair.mutation.length
-    if (batch.length < REPAIRS_AT_ONCE && bytes < REPAIR_BYTES_AT_ONCE) continue
+    if (batch.length < sizes.readRepairBatch && bytes < sizes.readRepairBatchBytes) continue
     yield batch
     batch = []
     bytes = 0

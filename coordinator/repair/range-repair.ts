@@ -7,6 +7,7 @@
 //
 // Deletions that are too old to be compared are sent where anything else differs: they may still save one.
 import { RequestError } from "../../cql/errors.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { LeafDigest } from "../../data/range-digest.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -21,8 +22,6 @@ import { ScanPage } from "../reads/scan-page.ts"
 import type { DigestAnswer, DigestExchange } from "./digest-exchange.ts"
 import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from "./token-tree.ts"
 
-const ROWS_PER_PAGE = 500
-const BYTES_PER_PAGE = 1 << 20
 const ATTEMPTS = 5
 const RETRY_MS = 1000
 /** A range that takes too long to read is compared in so many parts. */
@@ -41,6 +40,7 @@ export class RepairError extends Error {
 }
 
 export interface RangeRepairOptions {
+  readonly sizes: InternalSizes
   readonly self: NodeId
   readonly digests: DigestExchange
   readonly metadata: ClusterMetadata
@@ -85,14 +85,15 @@ class RangeRepair {
     const leaves = splitRange(range, FANOUT)
     const digests = await this.#digests(range)
     if (digests === null) return this.#inParts(range)
+    const pageRows = this.#options.sizes.repairPageRows
     let mutations = 0
     const small: Difference[] = []
     for (const difference of differences(leaves, digests)) {
       // All rows in one leaf: as good as one partition.
-      if (difference.rows <= ROWS_PER_PAGE || difference.rows >= rows || leaves.length === 1) small.push(difference)
+      if (difference.rows <= pageRows || difference.rows >= rows || leaves.length === 1) small.push(difference)
       else mutations += await this.compare(difference.range, difference.rows)
     }
-    for (const difference of joinNeighbours(small, ROWS_PER_PAGE)) mutations += await this.#reconcile(difference)
+    for (const difference of joinNeighbours(small, pageRows)) mutations += await this.#reconcile(difference)
     return mutations
   }
 
@@ -146,13 +147,14 @@ class RangeRepair {
     // The table's read_repair option applies to clients' reads only.
     const repaired: TableSchema = { ...table, options: { ...table.options, readRepair: "BLOCKING" } }
     // Replicas of releases without a byte limit need a row limit that fits the size of the rows.
-    const limit = Math.max(1, Math.min(ROWS_PER_PAGE, Math.floor(BYTES_PER_PAGE / Math.max(1, bytes / Math.max(1, rows)))))
+    const { repairPageRows: pageRows, repairPageBytes: pageBytes } = this.#options.sizes
+    const limit = Math.max(1, Math.min(pageRows, Math.floor(pageBytes / Math.max(1, bytes / Math.max(1, rows)))))
     let mutations = 0
     for (let from: ReadPosition | null = null; ; ) {
       const start: ReadPosition | null = from
       const { end, sent } = await this.#attempts(async () => {
         const nowSeconds = Math.floor(this.#options.clock.nowMicros() / 1e6)
-        const page = new ScanPage({ table: repaired, nowSeconds, range, limit, pageBytes: BYTES_PER_PAGE }, start, null)
+        const page = new ScanPage({ table: repaired, nowSeconds, range, limit, pageBytes }, start, null)
         return { sent: await this.#options.reconcile(page.command, replicas, page), end: page.end }
       })
       mutations += sent

@@ -1,6 +1,7 @@
 // What the coordinator is made from.
 import type { Consistency } from "../../cql/errors.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { Derive, LocalStore } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
 import type { FigureSizes } from "../../data/view-groups.ts"
@@ -82,6 +83,7 @@ export interface CoordinatorDeps {
   /** The store answers a write only when the commit log is synced. */
   readonly syncsBeforeAck?: boolean
   readonly reportBug: ReportBug
+  readonly sizes: InternalSizes
   /** What reads for other nodes' copies leave to clients; unset: they do not rest. */
   readonly bulk?: { readonly bytesPerSecond: number; operations(): number }
   /** See TimedStore.writesSettled; unset: no write ever waits. */

@@ -1,5 +1,6 @@
 // One cluster node's settings, resolved: what the command line, the environment and the defaults say.
 
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { FigureSizes } from "../../data/view-groups.ts"
 import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
 import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.ts"
@@ -92,6 +93,8 @@ export interface NodeConfig {
   readonly maxHeldAnswerBytes?: number
   /** Of the figures that are kept of groups; absent: as usual. */
   readonly figureSizes?: FigureSizes
+  /** Of internal pages, chunks and batches; absent: DEFAULT_SIZES. Only simulations set them. */
+  readonly sizes?: InternalSizes
 }
 
 const MEBIBYTE = 1024 * 1024

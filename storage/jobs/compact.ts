@@ -25,6 +25,7 @@ const PER_TURN = 500
 export interface CompactSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
+  readonly maxBlockBytes?: number
   /** Newest first. */
   readonly inputs: readonly string[]
   readonly output: OutputSpec
@@ -80,7 +81,9 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
     // Rewriting would need as much free space as the inputs take, which a node that aborts a move may not have.
     if (isOwned !== null && (await isAllOwned(newWalk(), isOwned, pause))) return { written: [], purged: null, merged: [], isUnchanged: true }
     const purger = spec.purge === null ? null : new Purger(table, spec.purge, spec.purge.others.map((path) => open(disk, path)))
-    output = new CompactionOutput(disk, spec.output, writerOptions(spec.table, spec.partitionLimits), purger, table.dropped?.gone ?? null, spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten))
+    const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
+    const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
+    output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten)
     const merged = await mergeAll(newWalk(), table, output, isOwned, pause)
     return { written: await output.finish(), purged: purger?.result() ?? null, merged }
   } catch (error) {

@@ -17,6 +17,7 @@ const TOUCHED_TOGETHER = 32
 export interface FlushSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
+  readonly maxBlockBytes?: number
   readonly slabs: readonly SharedArrayBuffer[]
   readonly shards: PartitionIndexShards
   /** Of the SSTable. */
@@ -36,7 +37,8 @@ export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Pro
   const table = resolveTable(spec.table)
   const arena = SlabArena.attach(spec.slabs)
   const memtable = { arena, rows: new RowVector(arena, table.compareClustering), tombstoneRewrites: 0 }
-  const writer = new SSTableWriter(disk, spec.path, writerOptions(spec.table, spec.partitionLimits))
+  const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
+  const writer = new SSTableWriter(disk, spec.path, options)
   const output = new PartitionOutput(writer)
   try {
     for (const shard of spec.shards) {

@@ -1,6 +1,7 @@
 // Merges the parts of one partition that lie in memtables and SSTables into canonical rows, one after the other. A row
 // that lies in one place as one fragment, with nothing covering it, is handed on as it lies there, without a copy.
 import { Buffer } from "../../runtime/pure.ts"
+import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { coveringDeletion, strongerDeletion } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
@@ -39,7 +40,10 @@ export class PartitionMerge {
   #allCount = 0
   readonly #sources: (PartitionSource | null)[] = []
   #count = 0
-  /** What has been looked at since `work` was set to 0: rows, those that had to be merged counted MERGED_ROW times. */
+  /**
+   * What has been looked at since `work` was set to 0: rows, those that had to be merged counted MERGED_ROW times. Each
+   * KiB of any version of a row counts as one more.
+   */
   work = 0
   /** The row that the last step looked at, whatever is left of it: an item of `placeBytes` at `placeAt`. */
   placeBytes: Buffer = NO_BYTES
@@ -156,9 +160,11 @@ export class PartitionMerge {
     this.placeAt = at
     this.work += isAlone ? 1 : MERGED_ROW
     if (isAlone) {
+      const size = itemSize(bytes, at)
+      this.work += size >>> ROW_BYTES_SHIFT
       this.bytes = bytes
       this.at = at
-      this.end = at + itemSize(bytes, at)
+      this.end = at + size
       this.#advance(index)
       return this.#hidden === null || this.#hide(this.#hidden)
     }
@@ -239,6 +245,9 @@ export class PartitionMerge {
 
   #combine(covering: Deletion | null): boolean {
     const fragments = this.#fragments
+    for (let index = 0; index < fragments.count; index++) {
+      this.work += itemSize(fragments.buffers[index] as Buffer, fragments.at[index] as number) >>> ROW_BYTES_SHIFT
+    }
     const whole = fragments.count === 1 ? 0 : wholeFragment(this.#table as TableSchema, fragments)
     if (whole >= 0) {
       const bytes = fragments.buffers[whole] as Buffer

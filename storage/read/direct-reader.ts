@@ -6,8 +6,8 @@
 // 2. Otherwise the places that have the partition are merged (merge/partition-merge.ts). A row that lies in one of them, or
 //    that the newest has wholly, is handed on without a copy.
 // 3. A partition with a static row goes the long way (read-run.ts), since that alone may be a row of the answer, and so does a
-//    read that meets very many rows: the long way lets others be served in between. That may show after rows were handed on:
-//    the caller forgets them.
+//    read that meets very many rows or bytes: the long way lets others be served in between. That may show after rows
+//    were handed on: the caller forgets them.
 //
 // It never waits: when blocks are better waited for (read-pace.ts) the caller takes the long way at once.
 import type { Buffer } from "../../runtime/pure.ts"
@@ -22,11 +22,14 @@ import { isRuledOut, sieve } from "../sstable/filter-sieve.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
-/** Live and dead ones, as the merge counts them. */
-const MOST_ROWS = 10_000
-
 export class DirectReader {
   readonly #merge = new PartitionMerge()
+  readonly #maxWork: number
+
+  /** `maxWork`: live and dead rows, as the merge counts them. */
+  constructor(maxWork: number) {
+    this.#maxWork = maxWork
+  }
 
   /** False: the long way, from the start; rows may have been handed on already. Throws CorruptFileError, DiskError. */
   read(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
@@ -51,7 +54,7 @@ export class DirectReader {
         const step = merge.step()
         if (step === STEP.end) return true
         if (step === STEP.row && isLiveRow(merge.bytes, merge.at, read.nowSeconds) && !sink.directRow(merge.bytes, merge.at)) return true
-        if (merge.work > MOST_ROWS) return false
+        if (merge.work > this.#maxWork) return false
       }
     } finally {
       merge.close()

@@ -1,13 +1,18 @@
 // One read of one table on this node: walks partitions and rows in the order asked for, counts live rows, stops at limits.
 //
 // It never waits for the disk. A read of many rows, or of few among very many that are deleted, is done in shares: after
-// SHARE rows it stops in the middle of everything, remembers its place, and is called again in another turn of the event
-// loop. Between two shares nothing is held: flushes, compactions and writes go on, and the next share reads what is there
+// `rowsPerShare` rows, or as many KiB, it stops in the middle of everything, remembers its place, and is called again
+// in another turn of the event loop. A scan also stops after MAX_TURN_MS, but only between two partitions, so that a
+// slow machine does not show half of a write to one partition.
+//
+// Between two shares nothing is held: flushes, compactions and writes go on, and the next share reads what is there
 // then. So a read of more than a share is not one point in time; shorter ones are.
 //
 // A sink may set a byte limit (RowSink.maxBytes). Everything examined counts towards it, also rows that a tombstone
 // hides. A read that is cut has always advanced by at least one row, range tombstone or partition.
 import { Buffer, assert } from "../../runtime/pure.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import { MAX_TURN_MS, ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import {
   type Bound, compareToBound, endBound, firstBehind, firstTouching, startBound,
@@ -28,6 +33,8 @@ import type { TableStore } from "../tables/table-store.ts"
 
 /** What a partition costs, in rows. */
 const PARTITION = 2
+/** A scan looks at the clock after so many rows. */
+const ROWS_PER_CLOCK_CHECK = 32
 /** What a partition or a range tombstone counts towards the byte limit, besides its key or bounds. */
 const OVERHEAD_BYTES = 24
 /** The part of the byte limit for one partition's range tombstones. The next page repeats those that it touches. */
@@ -37,6 +44,10 @@ type Position = NonNullable<ReadCommand["after"]>
 
 export class ReadRun {
   readonly #rowsPerShare: number
+  readonly #clock: Pick<Clock, "monotonicMs"> | null
+  /** When the share of a scan must end, and at how much work the clock is looked at next. */
+  #deadlineMs = Infinity
+  #checkAt = 0
   readonly #merge = new PartitionMerge()
   readonly #output = new PartitionOutput()
   #command: ReadCommand | null = null
@@ -60,7 +71,9 @@ export class ReadRun {
   /** Set when only some of the partition's range tombstones were sent: the read must not pass the last of them. */
   #tombstonesEnd: Bound | null = null
 
-  constructor(rowsPerShare: number) {
+  /** Without a clock, shares are not limited in time. */
+  constructor(rowsPerShare: number, clock: Pick<Clock, "monotonicMs"> | null = null) {
+    this.#clock = clock
     this.#rowsPerShare = rowsPerShare
   }
 
@@ -110,6 +123,8 @@ export class ReadRun {
   }
 
   #range(store: TableStore, range: TokenRange): void {
+    this.#deadlineMs = (this.#clock?.monotonicMs() ?? 0) + MAX_TURN_MS
+    this.#checkAt = ROWS_PER_CLOCK_CHECK
     const walk = new PartitionWalk(store.cursors())
     try {
       const parts = unwrap(range)
@@ -138,13 +153,19 @@ export class ReadRun {
       this.#partition(store, { high: tokenHigh, low: tokenLow }, key, goesOn ? (after as Position).clustering : null)
       this.#merge.close()
       if (this.#isPaused) return
-      this.#merge.work += PARTITION
-      if (this.#merge.work >= this.#rowsPerShare && !this.#stopped) {
+      this.#merge.work += PARTITION + this.#merge.tombstones.length + (key.length >>> ROW_BYTES_SHIFT)
+      if (!this.#stopped && (this.#merge.work >= this.#rowsPerShare || this.#isOverdue())) {
         this.#pause({ high: tokenHigh, low: tokenLow }, Buffer.from(key), null)
         return
       }
     }
     if (this.#isInPartition) this.#endPartition(this.#live)
+  }
+
+  #isOverdue(): boolean {
+    if (this.#merge.work < this.#checkAt || this.#clock === null) return false
+    this.#checkAt = this.#merge.work + ROWS_PER_CLOCK_CHECK
+    return this.#clock.monotonicMs() >= this.#deadlineMs
   }
 
   #partition(store: TableStore, token: Token, key: Uint8Array, after: Uint8Array | null): void {

@@ -14,11 +14,15 @@ export interface SSTableJobResult {
   readonly written: SSTableSummary | null
 }
 
-export function writerOptions(descriptor: TableDescriptor, partitionLimits: PartitionMeasures | null = null): SSTableWriterOptions {
+export function writerOptions(
+  descriptor: TableDescriptor, partitionLimits: PartitionMeasures | null = null, maxBlockBytes = Infinity,
+): SSTableWriterOptions {
   const { options } = descriptor
+  const compression = compressionOf(options.compression)
   const { clustering, compareClustering } = resolveTable(descriptor)
   return {
-    compression: compressionOf(options.compression), bloomFilterFpChance: options.bloomFilterFpChance,
+    compression: { ...compression, blockBytes: Math.min(compression.blockBytes, maxBlockBytes) },
+    bloomFilterFpChance: options.bloomFilterFpChance,
     compareClustering: clustering.length === 0 ? null : compareClustering, partitionLimits,
   }
 }

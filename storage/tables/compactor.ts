@@ -335,7 +335,7 @@ export class Compactor {
   async #merge(task: Task): Promise<void> {
     const { table, choice, inputs, control } = task
     const { generation } = table
-    const { jobs, events, options: { partitionLimits } } = this.#state
+    const { jobs, events, options: { partitionLimits, maxBlockBytes } } = this.#state
     const directory = await this.#files.directory(table)
     // From here to the job's start nothing waits: what it is to read is what is pinned.
     const known = new Set(table.sstables)
@@ -344,7 +344,8 @@ export class Compactor {
       const count = 1 + choice.boundaries.length + Math.ceil((2 * task.bytes) / choice.maxOutputBytes)
       const firstNumber = this.#files.reserve(count)
       const spec = {
-        table: table.schema.descriptor, inputs: inputs.map(({ path }) => path), control: control.shared, partitionLimits,
+        table: table.schema.descriptor, inputs: inputs.map(({ path }) => path), control: control.shared,
+        partitionLimits, maxBlockBytes,
         output: { directory, firstNumber, count, maxOutputBytes: choice.maxOutputBytes, boundaries: choice.boundaries },
         purge: choice.owned === undefined && choice.forgotten === undefined && this.#mayPurge(table) ? this.#fence(table, inputs) : null,
         ...(choice.owned === undefined || choice.isRewrite === true ? {} : { owned: choice.owned }),

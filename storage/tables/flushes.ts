@@ -263,8 +263,11 @@ export class Flushes {
     const { table, memtable, generation } = task
     const number = this.#files.reserve(1)
     const path = sstablePath(await this.#files.directory(table), number)
-    const { partitionLimits } = this.#state.options
-    const spec = { table: table.schema.descriptor, slabs: memtable.arena.slabs, shards: memtable.index.shards(), path, partitionLimits }
+    const { partitionLimits, maxBlockBytes } = this.#state.options
+    const spec = {
+      table: table.schema.descriptor, slabs: memtable.arena.slabs, shards: memtable.index.shards(), path,
+      partitionLimits, maxBlockBytes,
+    }
     try {
       const { written } = await this.#state.jobs.run("flush", spec, this.#background.signal)
       for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)

@@ -1,3 +1,4 @@
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { CommitLogSync } from "../log/commit-log.ts"
@@ -7,7 +8,12 @@ export type CommitFailurePolicy = "stop" | "stop_commit" | "ignore" | "die"
 /** What follows from a data file that cannot be read or written. */
 export type DiskFailurePolicy = "stop" | "stop_paranoid" | "best_effort" | "ignore" | "die"
 
-export interface StoreOptions {
+type StoreSizes = Pick<
+  InternalSizes,
+  "rowsPerShare" | "deletedRowsPerShare" | "cursorStepRows" | "cursorStepBytes" | "maxBlockBytes"
+>
+
+export interface StoreOptions extends StoreSizes {
   /** All tables that there are, as `setTables` takes them. */
   readonly tables: readonly TableSchema[]
   /**
@@ -44,10 +50,6 @@ export interface StoreOptions {
   readonly exactVectorFloats: number
   /** Never read a block in a way that blocks, if it can be told beforehand. Else only while the disk is slow. */
   readonly alwaysWaitForDisk: boolean
-  /** Longer reads let others be served in between (read-run.ts). */
-  readonly rowsPerShare: number
-  /** A deletion that covers as many rows under views tells the views so many at a time (large-deletions.ts). */
-  readonly deletedRowsPerShare: number
   /** A range with so much in files is hashed by a worker when it is repaired (file-digests.ts). */
   readonly digestJobFromBytes: number
   /** Larger partitions are told of when they are written to an SSTable. Null: none is measured. */
@@ -75,11 +77,14 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
   // 30,000 vectors of 384 floats.
   exactVectorFloats: 12_480_000,
   alwaysWaitForDisk: false,
-  // Some milliseconds, and more than the pages that drivers ask for: those are read at one point in time.
-  rowsPerShare: 10_000,
-  deletedRowsPerShare: 200,
+  ...storeSizes(DEFAULT_SIZES),
   digestJobFromBytes: 2 << 20,
   partitionLimits: null,
+}
+
+export function storeSizes(sizes: InternalSizes): StoreSizes {
+  const { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes } = sizes
+  return { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes }
 }
 
 /** For compactions and what else may take long: one more for a small compaction that overtakes the others (compactor.ts), and one for repairs. */
