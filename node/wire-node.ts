@@ -299,7 +299,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
   const { store, local, views, hints } = storage
   const { self, router, metadata, voided, waiting, heartbeats } = cluster
   const { ports, config, network, bugs, sizes } = base
-  const { clock, disk, random, jobs } = ports
+  const { clock, random, jobs } = ports
   const { operations } = store
   // A simulation has no threads and sockets to count.
   const hasFigures = operations !== undefined && jobs.figures !== undefined && network.linkFigures !== undefined
@@ -328,18 +328,7 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     sizes,
     files: operations ?? null, compile: (text) => compileStatement(text, metadata.current().schema, null, functions), log: (line) => base.log.info(line),
   })
-  const mover = new Mover({
-    self, metadata, liveness: heartbeats, clock, maxMutationBytes: maxMutationBytes(config.storage), log: (line) => base.log.info(line),
-    readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink), writesSettled: () => local.writesSettled(), beginCopy: () => coordinator.beginCopy(),
-    files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
-    rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"), diskSpace: () => diskSpaceOf(base, metadata, store),
-    isLeader: () => metadata.isLeader, needsLeaver: () => metadata.needsLeaver, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
-    autoSnapshot: async (table, name) => {
-      if (config.autoSnapshot && operations !== undefined) await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
-    },
-    sizes, owesViews: () => views.pending > 0,
-    owes: async () => [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
-  })
+  const mover = wireMover(base, cluster, storage, coordinator)
   const viewParts = wireViewWork(base, cluster, storage, coordinator)
   const functions = functionContext(base)
   const { security = OPEN } = config
@@ -365,6 +354,25 @@ function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts):
     maxConnections: security.maxConnections, maxConnectionsPerAddress: security.maxConnectionsPerAddress, overLimit: (line) => base.log.warn(line),
   })
   return { coordinator, mover, ...viewParts, ...repairing, executor, handler, protocol, logins, system, timeouts }
+}
+
+function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coordinator: NodeCoordinator): Mover {
+  const { store, local, views, hints } = storage
+  const { self, metadata, heartbeats } = cluster
+  const { ports: { clock, disk }, config, sizes } = base
+  const { operations } = store
+  return new Mover({
+    self, metadata, liveness: heartbeats, clock, maxMutationBytes: maxMutationBytes(config.storage), log: (line) => base.log.info(line),
+    readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink), writesSettled: () => local.writesSettled(), beginCopy: () => coordinator.beginCopy(),
+    files: operations ?? null, durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)), checkpoint: stateFile(disk, config.dataDirectory, "copied"),
+    rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"), diskSpace: () => diskSpaceOf(base, metadata, store),
+    isLeader: () => metadata.isLeader, needsLeaver: () => metadata.needsLeaver, cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
+    autoSnapshot: async (table, name) => {
+      if (config.autoSnapshot && operations !== undefined) await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
+    },
+    sizes, owesViews: () => views.pending > 0,
+    owes: async () => [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) || coordinator.keepsBatches(),
+  })
 }
 
 /** Clients' requests to this node and writes to its tables. Not local reads and view entries: a backlog makes those itself. */
