@@ -25,6 +25,12 @@ export function bucketsAt(indexes: Iterable<number>): Buckets {
   return buckets
 }
 
+/** The buckets that hold a token of the range. REQUIRES: it does not wrap around. */
+export function bucketsTouching({ start, end }: TokenRange): Buckets {
+  const first = bucketIndex(start.low === 0xffffffff ? start.high + 1 : start.high)
+  return (2n << BigInt(bucketIndex(end.high))) - (1n << BigInt(first))
+}
+
 /** For files and messages; `BigInt` reads it. */
 export function bucketsText(buckets: Buckets): string {
   return `0x${buckets.toString(16)}`

@@ -17,6 +17,8 @@ export interface ViewReport extends ViewBacklog {
   readonly mismatches: Readonly<Record<Mismatch, number>>
   /** Entries that wait to be replaced. */
   readonly held: number
+  /** Of a view that is not immediate: a file of it was left aside here since the last refresh began. */
+  readonly hasLostFiles?: boolean
 }
 
 /** JSON. */
@@ -37,11 +39,15 @@ export interface ReportDeps extends ShareDeps {
   readonly views: ViewManager
 }
 
-export function ownReport({ incarnation, metadata, views, scrubber }: ReportDeps, shares: NodeReport["shares"]): NodeReport {
+export function ownReport(
+  { incarnation, metadata, views, scrubber }: ReportDeps, shares: NodeReport["shares"],
+  hasLostFiles: (view: TableId) => boolean = () => false,
+): NodeReport {
   const backlogOf = views.backlogs()
   const reports = allViews(metadata.current()).map((view): [TableId, ViewReport] => {
     const { endedAtMicros, held } = scrubber.status(view)
-    return [view.id, { ...backlogOf(view), scrubbedAtMicros: endedAtMicros, held, mismatches: scrubber.walk.foundIn(view.id) }]
+    const found = { held, mismatches: scrubber.walk.foundIn(view.id), hasLostFiles: hasLostFiles(view.id) }
+    return [view.id, { ...backlogOf(view), ...found, scrubbedAtMicros: endedAtMicros }]
   })
   return {
     incarnation, lastVersion: views.lastVersion, views: Object.fromEntries(reports),

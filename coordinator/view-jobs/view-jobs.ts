@@ -37,6 +37,13 @@ export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "ref
 /** By node: how many of its findings the asker has had. */
 export type KnownFindings = Readonly<Record<string, number>>
 
+interface WrittenQuestion {
+  readonly base: TableId
+  /** Older releases do not send it. */
+  readonly view?: TableId
+  readonly marks: WriteMarks
+}
+
 interface Written {
   readonly mark: WriteMarks[string]
   readonly dirty: string
@@ -49,7 +56,9 @@ export class ViewJobs {
   readonly #shares = new Map<string, JobShare>()
   readonly #reports: Survey<null, NodeReport>
   readonly #findings: Survey<{ readonly id: string; readonly known: KnownFindings }, string[]>
-  readonly #written: Survey<{ readonly base: TableId; readonly marks: WriteMarks }, Written | null>
+  readonly #written: Survey<WrittenQuestion, Written | null>
+  /** By view: how many of its files were left aside, and the write mark of the first refresh that began after that. */
+  readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
   readonly #schedule: RefreshSchedule
   #unsubscribe: Unsubscribe | null = null
 
@@ -62,7 +71,7 @@ export class ViewJobs {
       const from = known[deps.self] ?? 0
       return [...(this.#shares.get(id)?.findings ?? [])].slice(from, from + FINDINGS_AT_ONCE)
     })
-    this.#written = new Survey(deps, QUESTION.written, ({ base, marks }) => this.#writtenSince(base, marks[deps.self]))
+    this.#written = new Survey(deps, QUESTION.written, (question) => this.#writtenSince(question))
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
   }
 
@@ -169,7 +178,8 @@ export class ViewJobs {
   }
 
   ownReport(): NodeReport {
-    return ownReport(this.#deps, Object.fromEntries([...this.#shares].map(([id, share]) => [id, share.report])))
+    const shares = Object.fromEntries([...this.#shares].map(([id, share]) => [id, share.report]))
+    return ownReport(this.#deps, shares, (view) => this.#hasLostFiles(view))
   }
 
   #follow(snapshot: Snapshot): void {
@@ -193,7 +203,8 @@ export class ViewJobs {
   async #dirty(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
     const { viewJobs, ringEpoch, nodes } = this.#deps.metadata.current()
     const last = viewJobs.refreshed[view.id]
-    const answers = await this.#written.ask({ base: view.view?.baseTable ?? 0, marks: last?.ringEpoch === ringEpoch ? last.marks : {} })
+    const since = last?.ringEpoch === ringEpoch ? last.marks : {}
+    const answers = await this.#written.ask({ base: view.view?.baseTable ?? 0, view: view.id, marks: since })
     let dirty = isComplete ? ALL_BUCKETS : 0n
     const marks: Record<string, Written["mark"]> = {}
     for (const [node, written] of answers) {
@@ -204,13 +215,28 @@ export class ViewJobs {
     return { refresh: { atSeconds: Math.floor(nowMs / 1000), marks, ringEpoch, dirty: bucketsText(dirty) } }
   }
 
-  #writtenSince(base: TableId, since: Written["mark"] | undefined): Written | null {
-    const { incarnation, store } = this.#deps
+  #writtenSince({ base, view, marks }: WrittenQuestion): Written | null {
+    const { self, incarnation, store } = this.#deps
+    const since = marks[self]
     const written = store.scrub?.writtenSince(base, since?.[1] ?? 0)
     if (written === undefined) return null
     // Marks are in memory alone: after a restart everything is dirty, which also covers whatever the node has lost.
-    const dirty = since?.[0] === incarnation ? bucketsAt(written.buckets) : ALL_BUCKETS
-    return { mark: [incarnation, written.mark], dirty: bucketsText(dirty) }
+    const isWhole = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
+    const files = view === undefined ? 0 : (store.scrub?.filesAside(view) ?? 0)
+    if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
+      this.#losses.set(view, { files, mark: written.mark })
+    }
+    return { mark: [incarnation, written.mark], dirty: bucketsText(isWhole ? bucketsAt(written.buckets) : ALL_BUCKETS) }
+  }
+
+  /** Whether a view that is not immediate has lost a file here, and no refresh that began after that is done. */
+  #hasLostFiles(view: TableId): boolean {
+    const { self, incarnation, metadata, store } = this.#deps
+    const files = store.scrub?.filesAside(view) ?? 0
+    if (files === 0) return false
+    const loss = this.#losses.get(view)
+    const refreshed = metadata.current().viewJobs.refreshed[view]?.marks[self]
+    return loss?.files !== files || refreshed?.[0] !== incarnation || refreshed[1] < loss.mark
   }
 
   async #known(id: string): Promise<JobStatus> {

@@ -21,6 +21,8 @@ export function viewStatus(snapshot: Snapshot, view: TableSchema, answers: Answe
   const refreshed = state === "built" ? refreshedAt(snapshot, view) : null
   const isBounded = state === "built" && silent === 0 && sum("held") + sum("dirtyBuckets") === 0
     && reports.every(({ isAgeKnown }) => isAgeKnown) && !isCatchingUp(snapshot, view)
+  const isAsRefreshed = !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
+  const sinceRefreshMs = refreshed !== null && isAsRefreshed ? Math.max(0, nowMs - refreshed * 1000) : null
   const scrubbedMs = silent > 0 ? 0 : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
   return {
     keyspace_name: view.keyspace, view_name: view.name, base_table_name: baseTableOf(snapshot, view)?.name ?? null,
@@ -30,7 +32,7 @@ export function viewStatus(snapshot: Snapshot, view: TableSchema, answers: Answe
     last_full_scrub: Math.max(scrubbedMs, snapshot.viewJobs.repairedAtMs[view.id] ?? 0) || null,
     last_refresh: refreshed === null ? null : refreshed * 1000,
     mismatches_missing: missing, mismatches_ghost: ghost, mismatches_stale: stale, mismatches_hiding: hiding, held_entries: sum("held"),
-    staleness_bound_ms: refreshed !== null ? Math.max(0, nowMs - refreshed * 1000) : isBounded ? oldestMs : null,
+    staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: silent,
   }
 }

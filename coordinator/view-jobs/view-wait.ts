@@ -1,5 +1,6 @@
 // WAIT FOR VIEW: until the view is built, and every base replica has delivered what it owed when the wait began. What is written later
-// is not waited for, so the wait ends under load, too.
+// is not waited for, so the wait ends under load, too. Dirty ranges are waited for in the same way, and their nodes are
+// asked to work them off at once.
 import { CONSISTENCY, InvalidRequestError, ReadTimeoutError } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
@@ -15,11 +16,13 @@ const LONGEST_PAUSE_MS = 500
 
 /** Rejects with ReadTimeoutError, which says what is missing; with InvalidRequestError when the view is deferred or gets dropped. */
 export async function waitForView(
-  { metadata, clock }: Pick<ShareDeps, "metadata" | "clock">, reports: () => Promise<Answers<NodeReport>>, view: TableSchema, timeoutMs: number,
+  { metadata, clock, scrubber }: Pick<ShareDeps, "metadata" | "clock" | "scrubber">,
+  reports: () => Promise<Answers<NodeReport>>, view: TableSchema, timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   await metadata.reachedNewest()
-  const waits = storedViews(metadata.current(), view).map((each) => new ViewWait(each, metadata.current()))
+  const waits = storedViews(metadata.current(), view)
+    .map((each) => new ViewWait(each, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)))
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
     const answers = await reports()
     const [missing] = waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])
@@ -40,10 +43,14 @@ class ViewWait {
   readonly #jobs: readonly string[]
   /** By node: the report whose obligations are waited for. */
   readonly #first = new Map<number, NodeReport>()
+  /** By node: the first report in which none of these obligations was left. */
+  readonly #told = new Map<number, NodeReport>()
   readonly #delivered = new Set<number>()
+  readonly #hurry: (node: number) => void
 
-  constructor(view: TableSchema, { viewJobs }: Snapshot) {
+  constructor(view: TableSchema, { viewJobs }: Snapshot, hurry: (node: number) => void) {
     this.#view = view
+    this.#hurry = hurry
     this.#jobs = viewJobs.jobs.filter((job) => job.view === view.id && !job.isDryRun).map(({ id }) => id)
   }
 
@@ -58,7 +65,12 @@ class ViewWait {
     const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#awaits(each))
     if (job !== undefined) return `job ${job.id} has not ended`
     const behind = isImmediate(view) ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node)) : []
-    const why = (node: number): string => `${snapshot.nodes.get(node)?.listenAddress} ${reports.get(node) === null ? "does not answer" : "owes updates"}`
+    const isDirty = (node: number): boolean => (reports.get(node)?.views[view.id]?.dirtyBuckets ?? 0) > 0
+    for (const node of behind) if (isDirty(node)) this.#hurry(node)
+    const why = (node: number): string => {
+      const cause = reports.get(node) === null ? "does not answer" : isDirty(node) ? "has dirty ranges" : "owes updates"
+      return `${snapshot.nodes.get(node)?.listenAddress} ${cause}`
+    }
     return behind.length === 0 ? null : behind.map(why).join(", ")
   }
 
@@ -71,9 +83,14 @@ class ViewWait {
     if (backlog === undefined) return false
     // Versions begin again with each start. What is in the log alone gets its versions when it is read.
     if (backlog.inLog > 0 || this.#first.get(node)?.incarnation !== report.incarnation) this.#first.delete(node)
-    if (backlog.inLog > 0 || backlog.dirtyBuckets > 0) return false
+    if (backlog.inLog > 0) return false
     const first = this.#first.get(node) ?? report
     this.#first.set(node, first)
-    return backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
+    const isTold = backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
+    if (!isTold) return false
+    // Obligations may have become dirty ranges since the first report: only a claim made after they were gone counts.
+    if (this.#told.get(node)?.incarnation !== report.incarnation) this.#told.set(node, report)
+    const claimBefore = this.#told.get(node)?.views[this.#view.id]?.lastClaim ?? Infinity
+    return backlog.dirtyBuckets === 0 || (backlog.lastScrubbedClaim ?? 0) > claimBefore
   }
 }

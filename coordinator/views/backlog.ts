@@ -1,5 +1,6 @@
 // What one node owes a view, in figures.
 import type { TableId } from "../../data/schema.ts"
+import type { ClaimCounts } from "./dirty-ranges.ts"
 import { viewOf } from "./obligation.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
@@ -11,13 +12,14 @@ export interface KeptBacklog {
   oldestVersion: number | null
 }
 
-export interface ViewBacklog extends Readonly<KeptBacklog> {
+/** Reports of older releases lack the counts of claims. */
+export interface ViewBacklog extends Readonly<KeptBacklog>, Partial<ClaimCounts> {
   readonly oldestAgeMs: number
   /** False: something was read back from the log, or is there still, and may be older than `oldestAgeMs`. */
   readonly isAgeKnown: boolean
   /** Obligations that are in the log alone. Of all views: nobody knows whose they are. */
   readonly inLog: number
-  /** Of 4,096. */
+  /** Of 4,096, with those of known-gaps.ts. */
   readonly dirtyBuckets: number
 }
 

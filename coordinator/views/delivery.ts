@@ -69,12 +69,27 @@ export interface ViewMessengerOptions {
 
 export class ViewMessenger implements Delivery {
   readonly #options: ViewMessengerOptions
+  /** By sender. */
+  readonly #fences = new Map<number, { readonly micros: number; readonly setMs: number }>()
 
   constructor(options: ViewMessengerOptions) {
     this.#options = options
     // Without the metadata nothing can be said: no answer, and the sender asks again.
     options.router.handle(VERB.view, afterCatchUp(options, ({ epoch }) => epoch, METADATA_WAIT_MS, (message) => this.#receive(message), () => undefined))
     options.router.handle(VERB.viewAck, (message) => this.#receiveAnswer(message))
+  }
+
+  /** Refuses the node's batches that were built up to this time of its own clock. It builds their entries again. */
+  refuseBuiltUntil(node: number, micros: number): void {
+    const latest = this.#isFenced(node, micros) ? (this.#fences.get(node)?.micros ?? micros) : micros
+    this.#fences.set(node, { micros: latest, setMs: this.#options.clock.monotonicMs() })
+  }
+
+  #isFenced(node: number, builtAtMicros: number): boolean {
+    const fence = this.#fences.get(node)
+    if (fence === undefined || builtAtMicros > fence.micros) return false
+    // Such batches are too old by now in any case. A sender whose clock was set back must not be refused for longer.
+    return this.#options.clock.monotonicMs() - fence.setMs < 2 * VIEW_MESSAGE_MAX_AGE_MS
   }
 
   /** What the network does not take is not answered, and sent again. */
@@ -87,7 +102,8 @@ export class ViewMessenger implements Delivery {
     const { router, incarnation, answered } = this.#options
     if (batch.target === router.self) {
       // The sync took its time: this node may know more than when the entries were built.
-      this.#applyAll(bytes, 0, batch.entries, this.#acceptance(batch.epoch, batch.builtAtMicros), (refused) => answered(router.self, batch.number, refused))
+      const accepts = this.#acceptance(router.self, batch.epoch, batch.builtAtMicros)
+      this.#applyAll(bytes, 0, batch.entries, accepts, (refused) => answered(router.self, batch.number, refused))
       return
     }
     const out = router.begin(VERB.view, 0, 0, RESEND_AFTER_MS)
@@ -116,16 +132,17 @@ export class ViewMessenger implements Delivery {
     const epoch = reader.uint32("epoch")
     const builtAtMicros = toNumber(reader.int32("builtAt"), reader.uint32("builtAt"))
     const batch = reader.uint32("batch")
-    this.#applyAll(bytes, reader.at, entries, this.#acceptance(epoch, builtAtMicros), (refused) => {
+    this.#applyAll(bytes, reader.at, entries, this.#acceptance(from, epoch, builtAtMicros), (refused) => {
       trace?.end()
       this.#answer(from, incarnation, batch, refused)
     })
   }
 
   /** Which entries of a batch are taken. */
-  #acceptance(epoch: number, builtAtMicros: number): (mutation: Buffer) => boolean {
+  #acceptance(from: number, epoch: number, builtAtMicros: number): (mutation: Buffer) => boolean {
     const { clock, metadata, voided } = this.#options
     if (clock.nowMicros() - builtAtMicros > VIEW_MESSAGE_MAX_AGE_MS * 1000) return () => false
+    if (this.#isFenced(from, builtAtMicros)) return () => false
     const snapshot = metadata.current()
     // A TRUNCATE is at work: once it counts, entries are built of what is left.
     if (voided.epoch !== 0) return (mutation) => !voided.has(viewIdOf(mutation)) && wasBuiltKnowing(mutation, epoch, snapshot)

@@ -4,6 +4,7 @@
 //   clean    obligations say all that is owed
 //   untold   obligations were dropped: its rows must be sent again                        `mark`
 //   told     they were, but ghosts may remain at keys that the rows had before            `Claim.told`, `ownersAre`
+//            or nothing was dropped, but the view is known to differ                      `suspect`
 //   clean    a scrub in both directions, begun after the last mark, has left nothing      `Claim.scrubbed`
 //
 // INVARIANT: a bucket that is marked while it is being worked off stays as that mark left it.
@@ -37,6 +38,13 @@ interface ViewRecord {
   ownersSince: Epoch
 }
 
+/** Claims are numbered from 1 at each start. */
+export interface ClaimCounts {
+  readonly lastClaim: number
+  /** Everything that was marked before this claim is clean, or was marked again. */
+  readonly lastScrubbedClaim: number
+}
+
 type Saved = Record<string, { readonly dirty: string; readonly untold: string; readonly ownersSince: Epoch }>
 
 const CLEAN: DirtyState = { dirty: 0n, untold: 0n }
@@ -45,6 +53,7 @@ const CLEAN: DirtyState = { dirty: 0n, untold: 0n }
 export class DirtyRanges {
   readonly #file: DirtyFile
   readonly #views = new Map<TableId, ViewRecord>()
+  readonly #claims = new Map<TableId, ClaimCounts>()
   #saving: Promise<void> = Promise.resolve()
   /** What the file holds; null: not known, after a write that failed. */
   #savedText: string | null
@@ -67,10 +76,19 @@ export class DirtyRanges {
     return [...this.#views].filter(([, { dirty }]) => dirty !== 0n).map(([view]) => view)
   }
 
+  claimsOf(view: TableId): ClaimCounts {
+    return this.#claims.get(view) ?? { lastClaim: 0, lastScrubbedClaim: 0 }
+  }
+
   mark(view: TableId, buckets: Buckets): Promise<void> {
+    this.#record(view).untold |= buckets
+    return this.suspect(view, buckets)
+  }
+
+  /** The buckets need a scrub, but their rows need not be sent again. */
+  suspect(view: TableId, buckets: Buckets): Promise<void> {
     const record = this.#record(view)
     record.dirty |= buckets
-    record.untold |= buckets
     record.markedAgain |= buckets
     return this.#save()
   }
@@ -98,7 +116,13 @@ export class DirtyRanges {
       return this.#save()
     }
     const { dirty, untold } = record
-    return { dirty, untold, told: () => keepNewMarks("untold"), scrubbed: () => keepNewMarks("untold", "dirty") }
+    const number = this.claimsOf(view).lastClaim + 1
+    this.#claims.set(view, { ...this.claimsOf(view), lastClaim: number })
+    const scrubbed = (): Promise<void> => {
+      this.#claims.set(view, { ...this.claimsOf(view), lastScrubbedClaim: number })
+      return keepNewMarks("untold", "dirty")
+    }
+    return { dirty, untold, told: () => keepNewMarks("untold"), scrubbed }
   }
 
   #record(view: TableId): ViewRecord {

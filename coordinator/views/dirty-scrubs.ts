@@ -2,12 +2,16 @@
 // and again under one ticket, until each is done. A node serves all tickets that wait for a view by one pass over their union:
 // the replicas of a range have the same marks at about the same time.
 //
+// Entries that must be replaced do not wait until older messages have aged (F3). The node raises a fence instead:
+// it asks every node for the time on its clock, and refuses that node's batches that were built until then.
+//
 // INVARIANT: a ticket is done only by a pass that began after it came, left nothing undecided, and whose mends are durable.
 import type { LocalStore } from "../../data/local-store.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { type Buckets, bucketsText } from "../cluster/ring-buckets.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import { tableEpoch } from "../requests/mutation-tables.ts"
@@ -15,6 +19,7 @@ import type { EntryScrub } from "./entry-scrub.ts"
 import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 import { scrubObstacle, scrubShare } from "./scrub-pass.ts"
 import { type ScrubWalk, noCounts } from "./scrub-walk.ts"
+import type { ViewManager } from "./view-manager.ts"
 
 const ASK_EVERY_MS = 500
 const ASK_TIMEOUT_MS = 5000
@@ -47,6 +52,7 @@ export interface DirtyScrubsOptions {
   readonly messages: ScrubMessages
   readonly entries: EntryScrub
   readonly walk: ScrubWalk
+  readonly views: Pick<ViewManager, "refuseBuiltUntil">
   readonly failed: (error: unknown) => void
   readonly isStopped: () => boolean
 }
@@ -60,6 +66,26 @@ export class DirtyScrubs {
   constructor(options: DirtyScrubsOptions) {
     this.#options = options
     options.messages.answer(QUESTION.dirty, async (payload) => Buffer.from(this.#answer(JSON.parse(payload.toString()) as Question)))
+    options.messages.answer(QUESTION.fence, async () => {
+      const answer = Buffer.alloc(8)
+      answer.writeDoubleBE(options.clock.nowMicros())
+      return answer
+    })
+  }
+
+  /** Asks the node to work off its dirty ranges of the view now. An older release ignores that. */
+  hurry(node: number, view: TableId): void {
+    const payload = Buffer.alloc(4)
+    payload.writeUInt32BE(view)
+    this.#options.messages.ask(node, QUESTION.hurry, payload, ASK_TIMEOUT_MS).catch(this.#options.failed)
+  }
+
+  /** REQUIRES: the router has not started. */
+  onHurry(work: (view: TableId) => void): void {
+    this.#options.messages.answer(QUESTION.hurry, async (payload) => {
+      work(payload.readUInt32BE(0))
+      return Buffer.alloc(0)
+    })
   }
 
   /** True when all of `nodes` have scrubbed what comes from these buckets of the base. */
@@ -99,6 +125,18 @@ export class DirtyScrubs {
     this.#running.delete(view)
   }
 
+  /** False: a node has not answered. */
+  async #raiseFence(): Promise<boolean> {
+    const { metadata, messages, views } = this.#options
+    if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return false
+    const fenced = await Promise.all([...metadata.current().nodes.keys()].map(async (node) => {
+      const answer = await messages.ask(node, QUESTION.fence, Buffer.alloc(0), ASK_TIMEOUT_MS)
+      if (answer !== null) views.refuseBuiltUntil(node, answer.payload.readDoubleBE(0))
+      return answer !== null
+    }))
+    return !fenced.includes(false)
+  }
+
   async #pass(id: TableId, tickets: readonly Ticket[]): Promise<boolean> {
     const { self, metadata, clock, store, pace, entries, walk, isStopped } = this.#options
     const snapshot = metadata.current()
@@ -120,8 +158,9 @@ export class DirtyScrubs {
     const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
     if (!(await scrubShare(self, snapshot, base, [view], walk, { mends: true, counts, from: null, page, within }))) return false
     while (entries.heldOf(id) > 0 && goesOn()) {
-      await clock.sleep(ASK_EVERY_MS)
+      await entries.fenceHeld(id, () => this.#raiseFence())
       await entries.replaceHeld()
+      if (entries.heldOf(id) > 0) await clock.sleep(ASK_EVERY_MS)
     }
     if (counts.mended > 0) await this.#options.messages.ask(self, QUESTION.sync, Buffer.alloc(0), ASK_TIMEOUT_MS)
     // An entry that was held (F3) may have been let go instead of replaced: only the next pass can tell.

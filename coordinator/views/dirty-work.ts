@@ -4,6 +4,7 @@
 // 2. All nodes scrub the dirty buckets (dirty-scrubs.ts). Only that finds ghosts at keys that rows had before, and clears the marks.
 //
 // What fails is tried again after a pause that doubles: a row that never stops changing must not keep the cluster scrubbing.
+// Likewise, late writes (known-gaps.ts) are worked off once a minute at most. WAIT FOR VIEW skips both pauses.
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
@@ -13,15 +14,19 @@ import { ownersOf } from "../cluster/range-ownership.ts"
 import type { DirtyScrubs } from "./dirty-scrubs.ts"
 import { scrubObstacle } from "./scrub-pass.ts"
 import type { ViewManager } from "./view-manager.ts"
+import { allViews, baseTableOf } from "./view-state.ts"
 
 const LOOK_MS = 5000
 const LONGEST_PAUSE_MS = 3_600_000
+const LATE_PAUSE_MS = 60_000
+/** Late writes that never end keep the cluster scrubbing for a tenth of the time at most. */
+const LATE_PAUSE_PER_WORK = 9
 
 export interface DirtyWorkOptions {
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly clock: Clock
-  readonly views: Pick<ViewManager, "dirty" | "tellAgain">
+  readonly views: Pick<ViewManager, "dirty" | "gaps" | "tellAgain">
   readonly scrubs: DirtyScrubs
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
@@ -31,11 +36,16 @@ export class DirtyWork {
   readonly #options: DirtyWorkOptions
   readonly #running = new Map<TableId, Promise<boolean>>()
   readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
+  /** By view: late writes alone start no work before this time. */
+  readonly #lateDueMs = new Map<TableId, number>()
   #timer: Timer | null = null
   #unsubscribe: (() => void) | null = null
 
   constructor(options: DirtyWorkOptions) {
     this.#options = options
+    options.scrubs.onHurry((view) => {
+      if (!this.#running.has(view)) void this.workOff(view)
+    })
   }
 
   start(): void {
@@ -71,9 +81,9 @@ export class DirtyWork {
   }
 
   #look(): void {
-    const { clock, views } = this.#options
+    const { clock, metadata } = this.#options
     this.#timer = clock.after(LOOK_MS, () => this.#look())
-    for (const view of views.dirty.views) {
+    for (const { id: view } of allViews(metadata.current()).filter((each) => this.#hasWork(each))) {
       const pause = this.#pauses.get(view)
       if (this.#ready(view) === null) this.#pauses.delete(view)
       else if (!this.#running.has(view) && clock.monotonicMs() >= (pause?.untilMs ?? 0)) {
@@ -86,6 +96,13 @@ export class DirtyWork {
     }
   }
 
+  #hasWork(view: TableSchema): boolean {
+    const { clock, views: { dirty, gaps } } = this.#options
+    if (dirty.of(view.id).dirty !== 0n) return true
+    const isDue = gaps.hasLostFiles(view.id) || clock.monotonicMs() >= (this.#lateDueMs.get(view.id) ?? 0)
+    return isDue && gaps.of(view) !== 0n
+  }
+
   /** Null: the view cannot be worked on now. */
   #ready(id: TableId): TableSchema | null {
     const { metadata, liveness } = this.#options
@@ -96,15 +113,18 @@ export class DirtyWork {
   }
 
   async #work(id: TableId): Promise<boolean> {
-    const { metadata, views, scrubs, log } = this.#options
-    if (views.dirty.of(id).dirty === 0n) return true
+    const { metadata, clock, views, scrubs, log } = this.#options
+    const known = metadata.current().schema.tableById(id)
+    if (views.dirty.of(id).dirty === 0n && (known === null || views.gaps.of(known) === 0n)) return true
     const view = this.#ready(id)
-    if (view === null) return false
+    const base = view === null ? null : baseTableOf(metadata.current(), view)
+    if (view === null || base === null) return false
+    const startMs = clock.monotonicMs()
     const ownersSince = (): number => metadata.current().placement(view.keyspace, 0, 0).since
     const since = ownersSince()
     // A whole move may come between two looks: whoever has left with it will never answer.
     const goesOn = (): boolean => this.#ready(id) !== null && ownersSince() === since
-    const claim = views.dirty.claim(id)
+    const claim = await views.gaps.claim(base, id)
     if (claim.untold !== 0n) {
       log(`Sending the dirty ranges of ${view.keyspace}.${view.name} again`)
       if (!(await views.tellAgain(view, claim.untold, goesOn))) return false
@@ -112,6 +132,8 @@ export class DirtyWork {
     }
     if (!(await scrubs.scrub(id, claim.dirty, ownersOf(metadata.current(), view.keyspace), goesOn))) return false
     await claim.scrubbed()
+    const endMs = clock.monotonicMs()
+    this.#lateDueMs.set(id, endMs + Math.max(LATE_PAUSE_MS, LATE_PAUSE_PER_WORK * (endMs - startMs)))
     log(`The dirty ranges of ${view.keyspace}.${view.name} are scrubbed`)
     return true
   }

@@ -5,7 +5,7 @@
 // 2. Judged (scrub-verdict.ts). What the entry lacks is merged into it if nothing has reached it since 1: otherwise what is merged
 //    could be older than a deletion that came and was purged meanwhile.
 // 3. An entry that says too much is held for twice the age of a message (F3). If nothing has reached it by then, no message that was built
-//    before is under way, and the base row, read anew, takes its place.
+//    before is under way, and the base row, read anew, takes its place. A fence (dirty-scrubs.ts) ends the wait.
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { nameOfViewKey, writtenPartitionKey } from "../../data/key-forms.ts"
@@ -55,12 +55,16 @@ export interface EntryScrubOptions {
   readonly metadata: ClusterMetadata
   readonly voided: VoidedTables
   readonly clock: Clock
+  /** An entry of an immediate view was found that merging cannot repair. */
+  readonly foundAhead: (place: EntryPlace) => void
 }
 
 interface Held {
   readonly place: EntryPlace
   readonly watch: RowWatch
   readonly sinceMs: number
+  /** No message that was built before it was found is accepted any more. */
+  isFenced?: boolean
 }
 
 const UNSURE: Checked = { outcome: "unsure", entry: null, wanted: null }
@@ -103,6 +107,7 @@ export class EntryScrub {
     try {
       const checked = await this.#checkWatched(place, watch, mends, given)
       isHeld = checked.outcome === "held" && this.#hold({ place, watch, sinceMs: this.#options.clock.monotonicMs() })
+      if (checked.outcome === "held" && isImmediate(view)) this.#options.foundAhead(place)
       return checked
     } catch (error) {
       if (error instanceof NotAgreedError) return UNSURE
@@ -134,6 +139,12 @@ export class EntryScrub {
     return { outcome: "mended", entry, wanted }
   }
 
+  /** `raise` fences off all messages built so far, if it can. Then the view's entries that are held now are due. */
+  async fenceHeld(view: TableId, raise: () => Promise<boolean>): Promise<void> {
+    const waiting = [...this.#held.values()].filter((held) => held.place.view.id === view && held.isFenced !== true)
+    if (waiting.length > 0 && (await raise())) for (const held of waiting) held.isFenced = true
+  }
+
   /** Replaces the entries that were held for long enough. */
   async replaceHeld(): Promise<void> {
     if (this.#isReplacing) return
@@ -146,7 +157,11 @@ export class EntryScrub {
         const isKnown = this.#options.metadata.current().schema.tableById(view.id) !== null
         // Whatever has reached it may have mended it; if not, it is found again.
         if (!held.watch.isUntouched || !isKnown) this.#letGo(name, held)
-        else if (held.sinceMs <= dueMs) byView.set(view.id, [...(byView.get(view.id) ?? []), held])
+        else if (held.sinceMs <= dueMs || held.isFenced === true) {
+          const due = byView.get(view.id) ?? []
+          due.push(held)
+          byView.set(view.id, due)
+        }
       }
       for (const [view, all] of byView) await this.#replace(view, all)
     } finally {
@@ -250,7 +265,9 @@ export function viewKeyOf({ view, key, clustering }: EntryPlace): readonly Buffe
 /** Of the base row that the entry is of. */
 export function baseKeyOf(base: TableSchema, { view, key, clustering }: EntryPlace): { readonly key: Buffer; readonly clustering: Buffer } {
   const values = [...partitionKeyValues(view, writtenPartitionKey(view, key, clustering)), ...decodeClustering(clustering)]
-  const valueOf = ({ id }: { readonly id: ColumnId }): Buffer => values[(view.view?.keyColumns ?? []).indexOf(id)] as Buffer
+  // A view with groups may hold a column twice; the last one has its exact bytes.
+  const keyColumns = view.view?.keyColumns ?? []
+  const valueOf = ({ id }: { readonly id: ColumnId }): Buffer => values[keyColumns.lastIndexOf(id)] as Buffer
   return { key: serializePartitionKey(base.partitionKey.map(valueOf)), clustering: encodeClustering(base.clustering.map(valueOf)) }
 }
 

@@ -13,6 +13,8 @@
 //   pressure  f32 level of the sender (pressure.ts)      nothing
 //   dirty     JSON: see dirty-scrubs.ts                  "open", "done" or "failed"
 //   locate    JSON: see entry-locator.ts                 keys of entries
+//   fence     nothing                                    f64: the node's clock in microseconds (dirty-scrubs.ts)
+//   hurry     u32 view: WAIT FOR VIEW waits for it       nothing
 //
 // An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not answered.
 // Versions: the transport's handshake fixes them. 1: this one. What is bad about it: JSON, for what is asked seldom.
@@ -22,7 +24,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 
 export const QUESTION = {
-  sync: 1, compare: 2, owes: 4, report: 5, findings: 6, written: 7, pressure: 8, dirty: 9, locate: 10,
+  sync: 1, compare: 2, owes: 4, report: 5, findings: 6, written: 7, pressure: 8, dirty: 9, locate: 10, fence: 11,
+  hurry: 12,
 } as const
 export type Question = (typeof QUESTION)[keyof typeof QUESTION]
 

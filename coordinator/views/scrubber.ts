@@ -11,22 +11,25 @@
 // On demand a view is gone through by all nodes at once and without pauses: ../view-jobs/.
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
+import { tokenOf } from "../../data/token.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
 import { type Clock, type Timer, turnEnd } from "../../runtime/clock.ts"
 import type { Pace } from "../requests/backlog-pace.ts"
 import type { MessageRouter } from "../requests/messages.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
+import { bucketOf } from "../cluster/ring-buckets.ts"
 import { type Mismatch, jobId } from "../cluster/view-jobs.ts"
 import type { VoidedTables } from "../cluster/voided-tables.ts"
 import { AgreedRows, type ReadAnywhere } from "./agreed-row.ts"
 import { DirtyScrubs } from "./dirty-scrubs.ts"
 import { EntryLocator } from "./entry-locator.ts"
-import { EntryScrub } from "./entry-scrub.ts"
+import { type EntryPlace, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
 import { RowRefresh } from "./row-refresh.ts"
 import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
 import { type PassPlace, scrubObstacle, scrubShare } from "./scrub-pass.ts"
 import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
 import { JobPace, type JobProgress } from "./job-pace.ts"
+import type { ViewManager } from "./view-manager.ts"
 import { isUnchanged } from "./view-state.ts"
 
 const LOOK_MS = 10_000
@@ -65,6 +68,7 @@ export interface ScrubberOptions {
   readonly store: () => LocalStore
   readonly read: ReadAnywhere
   readonly file: ScrubFile
+  readonly views: Pick<ViewManager, "dirty" | "refuseBuiltUntil">
   /** Whether this node owes any view anything. */
   readonly owes: () => boolean
   /** Of scrubs of dirty ranges. */
@@ -100,7 +104,8 @@ export class Scrubber {
     const messages = new ScrubMessages(router, clock, () => metadata.current().epoch, options.incarnation * 0x10000, (error) => this.#failed(error))
     this.messages = messages
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
-    this.entries = new EntryScrub({ store, rows, metadata, voided, clock })
+    const foundAhead = (place: EntryPlace): void => this.#markDirty(place)
+    this.entries = new EntryScrub({ store, rows, metadata, voided, clock, foundAhead })
     this.walk = new ScrubWalk({ self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sleep: (ms) => clock.sleep(ms) })
     const locator = new EntryLocator({ ...options, messages })
     this.refresh = new RowRefresh({ rows, locator, walk: this.walk, windowBytes: options.locationBytes ?? 32 << 20 })
@@ -183,13 +188,18 @@ export class Scrubber {
     }
     // Rows that lie here are read without a wait: a whole page of them would hold clients up for 6 ms.
     const giveWay = (): Promise<void> => turnEnd(this.#options.clock)
-    for (const range of this.#options.store().scrub?.lateRanges(id) ?? []) this.#options.store().scrub?.forgetLate(id, range)
     if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, giveWay, page }))) return
     // A pass that went on from somewhere, or could not compare everything, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
     this.#paces.delete(id)
     this.#tell(base, counts)
     await this.#note(base, { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches }, true)
+  }
+
+  /** Held entries are in memory alone, and are let go when a message reaches them. The mark outlasts both. */
+  #markDirty(place: EntryPlace): void {
+    const bucket = bucketOf(tokenOf(baseKeyOf(this.entries.baseOf(place.view), place).key).high)
+    this.#options.views.dirty.suspect(place.view.id, bucket).catch((error: unknown) => this.#failed(error))
   }
 
   #changes(base: TableSchema): number {

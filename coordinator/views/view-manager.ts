@@ -24,6 +24,7 @@ import { MAX_OPEN, Outbox } from "./outbox.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./backlog.ts"
 import type { CheckpointFile } from "./checkpoints.ts"
 import type { JobProgress } from "./job-pace.ts"
+import { KnownGaps } from "./known-gaps.ts"
 import { Shipments } from "./shipments.ts"
 import { SynchronousViews } from "./synchronous-views.ts"
 
@@ -54,8 +55,10 @@ export class ViewManager {
   /** To be handed to every LocalStore.apply. */
   readonly derive: Derive
   readonly dirty: DirtyRanges
+  readonly gaps: KnownGaps
   readonly synchronous: SynchronousViews
   readonly #outbox: Outbox
+  readonly #messenger: ViewMessenger
   readonly #builder: ViewBuilder
   readonly #indexBuilder: IndexBuilder
   readonly #indexSweeper: IndexSweeper
@@ -81,7 +84,9 @@ export class ViewManager {
         this.synchronous.look()
       },
     })
+    this.#messenger = messenger
     this.dirty = new DirtyRanges(options.dirtyFile)
+    this.gaps = new KnownGaps(store, this.dirty)
     const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
     this.#outbox = new Outbox({ self, backlog, store, current, liveness, clock, delivery: messenger, maxOpen: this.#maxOpen })
     const shipments = new Shipments({ self, store, current, liveness, clock, delivery: messenger, nextNumber: (target) => this.#outbox.nextNumber(target) })
@@ -110,8 +115,10 @@ export class ViewManager {
     return (view) => {
       const kept = byView.get(view.id) ?? NO_BACKLOG
       const inLog = isImmediate(view) ? this.pending - this.#outbox.kept : 0
-      const dirtyBuckets = this.dirty.of(view.id).dirty.toString(2).replaceAll("0", "").length
-      return { ...kept, ...this.#outbox.times.ageOf(kept.oldestVersion, inLog > 0, this.#options.clock.monotonicMs()), inLog, dirtyBuckets }
+      const dirty = this.dirty.of(view.id).dirty | (this.#open ? this.gaps.of(view) : 0n)
+      const dirtyBuckets = dirty.toString(2).replaceAll("0", "").length
+      const age = this.#outbox.times.ageOf(kept.oldestVersion, inLog > 0, this.#options.clock.monotonicMs())
+      return { ...kept, ...age, ...this.dirty.claimsOf(view.id), inLog, dirtyBuckets }
     }
   }
 
@@ -170,6 +177,11 @@ export class ViewManager {
   /** See ViewBuilder.tellAgain. */
   tellAgain(view: TableSchema, buckets: Buckets, goesOn: () => boolean): Promise<boolean> {
     return this.#builder.tellAgain(view, buckets, this.#options.pace, goesOn)
+  }
+
+  /** See ViewMessenger. */
+  refuseBuiltUntil(node: number, micros: number): void {
+    this.#messenger.refuseBuiltUntil(node, micros)
   }
 
   /** For simulations: see Outbox.check. */
