@@ -1,18 +1,28 @@
 // Worlds one after the other, each on a cluster of its own, until enough has been asked. What is refused is counted by
 // kind, since a production that is always refused tests nothing; what is wrong is cut down to the few steps that show it.
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
-import { type Server, Session, Wrong } from "./session.ts"
+import { Wrong } from "./answers.ts"
+import { EVERYTHING, type Profile } from "./choices.ts"
+import type { RewriteCounts } from "./rewrite-check.ts"
+import { type Server, Session } from "./session.ts"
 import { shrink, stepText } from "./shrink.ts"
 import { type NextStep, type Step, USE_KEYSPACE, World, createKeyspace } from "./world.ts"
 
 const STEPS_PER_WORLD = 400
+/** Long enough for a write to reach the replicas that its coordinator did not wait for. */
+const REPLICATION_MS = 50
+/** Worlds take turns: every internal size is small, or only some are. */
+const SIZES = ["small", "small", "mixed"] as const
 
 export interface CampaignOptions {
   /** Of the first world; the next has the next. */
   readonly seed: number
   readonly statements: number
   readonly nodes: number
+  /** Absent: everything is generated. */
+  readonly profile?: Profile
   /** Goes on after a failure, with the next world. */
   readonly collect?: boolean
   /** Hears of each step before it is run: what a run that hangs has come to. */
@@ -30,6 +40,7 @@ export interface Failure {
 export class Counts {
   asked = 0
   accepted = 0
+  readonly rewrites: RewriteCounts = { compared: 0, rewritten: 0, withRows: 0 }
   /** Production and message, without what is particular to a statement. */
   readonly refused = new Map<string, number>()
   readonly #productions = new Map<string, { asked: number; accepted: number }>()
@@ -60,7 +71,12 @@ export class Counts {
 
   toString(): string {
     const refused = [...this.refused].toSorted(([, a], [, b]) => b - a).slice(0, 60)
-    return [`${this.asked} statements, ${this.share.toFixed(1)} in 100 accepted`, ...refused.map(([kind, count]) => `${String(count).padStart(7)} ${kind}`)].join("\n")
+    const { compared, rewritten, withRows } = this.rewrites
+    return [
+      `${this.asked} statements, ${this.share.toFixed(1)} in 100 accepted`,
+      `${compared} SELECTs compared with rewrite on and off, ${rewritten} rewritten, ${withRows} of those with rows`,
+      ...refused.map(([kind, count]) => `${String(count).padStart(7)} ${kind}`),
+    ].join("\n")
   }
 }
 
@@ -78,7 +94,7 @@ export async function runCampaign(options: CampaignOptions): Promise<{ counts: C
     const failure = await runWorld(seed, options, counts)
     if (failure === null || kinds.has(kindOf(failure.problem))) continue
     kinds.add(kindOf(failure.problem))
-    const steps = await shrink(failure.steps, (part) => replay(part, seed, options.nodes), kindOf(failure.problem))
+    const steps = await shrink(failure.steps, (part) => replay(part, seed, options), kindOf(failure.problem))
     failures.push({ ...failure, steps })
     options.onFailure?.({ ...failure, steps })
     if (options.collect !== true) break
@@ -92,8 +108,8 @@ export function failureText({ seed, nodes, problem, steps }: Failure): string {
 }
 
 async function runWorld(seed: number, options: CampaignOptions, counts: Counts): Promise<Failure | null> {
-  const world = new World(new SimulatedRandom(seed))
-  const cluster = await started(seed, options.nodes)
+  const world = new World(new SimulatedRandom(seed), options.profile)
+  const cluster = await started(seed, options, counts)
   const steps: Step[] = []
   for (let count = 0; count < STEPS_PER_WORLD && counts.asked < options.statements; count++) {
     const next: NextStep = world.next()
@@ -108,8 +124,8 @@ async function runWorld(seed: number, options: CampaignOptions, counts: Counts):
 }
 
 /** What goes wrong when these steps are run on a new cluster; null: nothing. */
-async function replay(steps: readonly Step[], seed: number, nodes: number): Promise<string | null> {
-  const cluster = await started(seed, nodes)
+async function replay(steps: readonly Step[], seed: number, options: CampaignOptions): Promise<string | null> {
+  const cluster = await started(seed, options, new Counts())
   for (const step of steps) {
     const { problem } = await cluster.run(step)
     if (problem !== null) return kindOf(problem)
@@ -122,10 +138,20 @@ interface StepResult {
   readonly problem: string | null
 }
 
-async function started(seed: number, nodes: number): Promise<{ run(step: Step): Promise<StepResult> }> {
+async function started(
+  seed: number, { nodes, profile = EVERYTHING }: CampaignOptions, counts: Counts,
+): Promise<{ run(step: Step): Promise<StepResult> }> {
   /** What nodes log as errors: stacks, mostly. */
   const logged: string[] = []
-  const backEnd = await SimulatedBackEnd.start({ seed, nodes, replicationFactor: nodes, flushAfterWrites: false, onError: (line) => void logged.push(line) })
+  const backEnd = await SimulatedBackEnd.start({
+    seed,
+    nodes,
+    replicationFactor: nodes,
+    flushAfterWrites: false,
+    sizes: drawSizes(seed, SIZES[seed % SIZES.length]),
+    hasViewExtensions: profile.hasExtensions === true,
+    onError: (line) => void logged.push(line),
+  })
   let turn = 0
   const server: Server = {
     client: () => backEnd.client(1 + (turn++ % nodes)),
@@ -134,8 +160,13 @@ async function started(seed: number, nodes: number): Promise<{ run(step: Step): 
     sleep: (ms) => backEnd.sleep(ms),
     nowSeconds: () => backEnd.nowSeconds(),
     flush: () => backEnd.faults.flush() as Promise<void>,
+    converge: async () => {
+      if (nodes > 1) await backEnd.sleep(REPLICATION_MS)
+      await backEnd.settled()
+    },
+    readsOf: (views) => readsOf(backEnd, views),
   }
-  const session = new Session(server)
+  const session = new Session(server, counts.rewrites)
   await session.run({ kind: "ask", request: createKeyspace(nodes), literal: null })
   for (let node = 0; node < nodes; node++) await session.run({ kind: "ask", request: USE_KEYSPACE, literal: null })
   const run = async (step: Step): Promise<StepResult> => {
@@ -148,6 +179,15 @@ async function started(seed: number, nodes: number): Promise<{ run(step: Step): 
     }
   }
   return { run }
+}
+
+/** How many reads of these tables the coordinators have counted. */
+function readsOf({ cluster }: SimulatedBackEnd, names: readonly string[]): number {
+  const tables = cluster.state.schema.keyspaces.flatMap((each) => each.tables)
+    .filter(({ name }) => names.includes(name))
+  const histograms = cluster.running
+    .flatMap(({ executor }) => tables.flatMap(({ id }) => executor.latencies.of(id) ?? []))
+  return histograms.reduce((sum, { count }) => sum + count, 0)
 }
 
 function textOf(error: unknown): string {

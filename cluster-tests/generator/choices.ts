@@ -8,8 +8,12 @@ export interface Profile {
   /** IF. The times of such writes are the server's own: of two servers only one kind of world can tell the times of cells. */
   readonly hasConditions: boolean
   readonly hasWriteTimes: boolean
+  /** Views with query rewrite, which Cassandra lacks, and partitions of many rows. Absent: none. */
+  readonly hasExtensions?: boolean
 }
-export const EVERYTHING: Profile = { isComparable: false, hasConditions: true, hasWriteTimes: true }
+export const EVERYTHING: Profile = {
+  isComparable: false, hasConditions: true, hasWriteTimes: true, hasExtensions: true,
+}
 
 export class Choices {
   readonly profile: Profile

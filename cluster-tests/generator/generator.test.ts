@@ -5,6 +5,7 @@ import { expect, test } from "vitest"
 import { NATIVE_TYPE_NAMES, nativeType } from "../../data/types/type-name.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { failureText, runCampaign } from "./campaign.ts"
+import { EVERYTHING } from "./choices.ts"
 import { signaturesFor, uncalledFunctions } from "./signatures.ts"
 
 const SEED = Number(process.env["GENERATOR_SEED"] ?? 1)
@@ -16,6 +17,10 @@ const LEAST_TIMEOUT_MS = 200_000
 const LEAST_ACCEPTED = 85
 /** A production that was asked so often must have been accepted once. */
 const ASKED_ENOUGH = 30
+/** Of all statements: the share that a view must answer with rows, or comparing rewrite on and off shows little. */
+const LEAST_REWRITTEN = 0.015
+/** Shorter runs have too few worlds for that share to be steady. */
+const ENOUGH_FOR_REWRITES = 3000
 
 test("every function of the registry is called", () => {
   const natives = NATIVE_TYPE_NAMES.map(nativeType)
@@ -34,6 +39,8 @@ for (const [nodes, statements] of [[1, STATEMENTS], [3, CLUSTER_STATEMENTS]] as 
     expect(failures.map(failureText).join("\n\n")).toBe("")
     expect(counts.share, String(counts)).toBeGreaterThan(LEAST_ACCEPTED)
     expect(counts.neverAccepted(ASKED_ENOUGH), String(counts)).toEqual([])
+    if (statements < ENOUGH_FOR_REWRITES) return
+    expect(counts.rewrites.withRows, String(counts)).toBeGreaterThan(LEAST_REWRITTEN * statements)
   }, LEAST_TIMEOUT_MS + 20 * statements)
 }
 
@@ -41,5 +48,7 @@ test.each([
   [14007, "writetime() of a set in the first row of a group"],
   [32742, "an index of a key column, built while the only cell of a row was dropped"],
 ])("world %i, which once failed: %s", async (seed) => {
-  expect((await runCampaign({ seed, statements: 400, nodes: 1 })).failures.map(failureText)).toEqual([])
+  // With extensions, the same seed would draw other statements.
+  const profile = { ...EVERYTHING, hasExtensions: false }
+  expect((await runCampaign({ seed, statements: 400, nodes: 1, profile })).failures.map(failureText)).toEqual([])
 })

@@ -37,6 +37,18 @@ export interface Table {
   readonly dropped: Column[]
 }
 
+/** A view with query_rewrite = true. Statements do not name it, so it is not among the tables. */
+export interface RewriteView {
+  readonly name: string
+  readonly table: Table
+  /** Columns of the table: the view's primary key, or its GROUP BY. */
+  readonly key: readonly Column[]
+  readonly partitionColumns: number
+  readonly filter: { readonly column: Column; readonly operator: string; readonly value: Value } | null
+  /** Each gives its text with the current column names. Null: the view has rows, not groups. */
+  readonly aggregates: readonly (() => string)[] | null
+}
+
 export interface UserFunction {
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
@@ -48,6 +60,7 @@ export class Model {
   tables: Table[] = []
   types: TypeDescriptor[] = []
   functions: UserFunction[] = []
+  readonly rewriteViews: RewriteView[] = []
   #names = 0
 
   /** Never used before. */
@@ -57,6 +70,12 @@ export class Model {
   }
   viewsOf(table: Table): Table[] {
     return this.tables.filter(({ base }) => base === table)
+  }
+  rewriteViewsOf(table: Table): RewriteView[] {
+    return this.rewriteViews.filter((view) => view.table === table)
+  }
+  hasViews(table: Table): boolean {
+    return this.viewsOf(table).length + this.rewriteViewsOf(table).length > 0
   }
 }
 

@@ -96,7 +96,7 @@ export class SchemaChanges {
 
   #dropColumn(): SchemaChange | null {
     const table = this.#base()
-    if (table === null || this.#model.viewsOf(table).length > 0 || table.isCounter) return null
+    if (table === null || this.#model.hasViews(table) || table.isCounter) return null
     const column = this.#choices.maybe(valueColumns(table).filter((each) => !table.indexes.some((index) => index.column === each)))
     if (column === null) return null
     const accepted = (): void => {
@@ -110,7 +110,7 @@ export class SchemaChanges {
 
   #renameColumn(): SchemaChange | null {
     const table = this.#base()
-    if (table === null || this.#model.viewsOf(table).length > 0) return null
+    if (table === null || this.#model.hasViews(table)) return null
     const column = this.#choices.maybe(keyColumns(table).filter((each) => !table.indexes.some((index) => index.column === each)))
     if (column === null) return null
     const name = this.#columnName("r")
@@ -173,7 +173,7 @@ export class SchemaChanges {
 
   #dropTable(): SchemaChange | null {
     const table = this.#base()
-    if (table === null || this.#model.tables.length < 3 || this.#model.viewsOf(table).length > 0) return null
+    if (table === null || this.#model.tables.length < 3 || this.#model.hasViews(table)) return null
     return { text: `DROP TABLE ${table.name}`, accepted: () => this.#forget(table) }
   }
 
@@ -189,7 +189,8 @@ export class SchemaChanges {
   #alterOptions(): SchemaChange | null {
     const table = this.#base()
     if (table === null) return null
-    const ttl = table.isCounter || this.#model.viewsOf(table).length > 0 ? 0 : this.#choices.one([0, this.#choices.profile.isComparable ? 1000 : 3])
+    const refusesTtl = table.isCounter || this.#model.hasViews(table)
+    const ttl = refusesTtl ? 0 : this.#choices.one([0, this.#choices.profile.isComparable ? 1000 : 3])
     const option = this.#choices.one([`default_time_to_live = ${ttl}`, "comment = 'it''s'", "gc_grace_seconds = 100", "compaction = {'class': 'LeveledCompactionStrategy'}"])
     return { text: `ALTER TABLE ${table.name} WITH ${option}`, accepted: () => undefined }
   }

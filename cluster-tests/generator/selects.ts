@@ -9,7 +9,12 @@ import { type Where, Wheres } from "./where.ts"
 import { number } from "./writes.ts"
 
 export interface Select {
+  readonly table: Table
   readonly fragment: Fragment
+  /** It names its partitions, so the order of all its rows is defined. */
+  readonly isOrdered: boolean
+  /** Its first columns are the partition key. Absent: they need not be. */
+  readonly showsPartitionKey?: boolean
   /** Asked again it answers the same, whatever the size of its pages. */
   readonly isRepeatable: boolean
   /** Cassandra, and so we, refuse to page it. */
@@ -68,7 +73,8 @@ export class Selects {
     const condition = where.relations.length === 0 ? [] : cql` WHERE ${join(where.relations, " AND ")}`
     const limit = this.#choices.chance(20) ? cql` LIMIT ${number("int", this.#choices.between(1, 5))}` : []
     const filtering = where.filters ? " ALLOW FILTERING" : ""
-    return { fragment: cql`SELECT ${fragment} FROM ${table.name}${condition}${tail}${limit}${filtering}`, isRepeatable: isDeterministic, isUnpaged }
+    const whole = cql`SELECT ${fragment} FROM ${table.name}${condition}${tail}${limit}${filtering}`
+    return { table, fragment: whole, isOrdered: where.keys !== "none", isRepeatable: isDeterministic, isUnpaged }
   }
 
   /** The clustering columns from the first that has not one value, all in their direction or all against it. */
@@ -106,7 +112,10 @@ export class Selects {
     const column = valueColumns(table).find((each) => nameOf(each) === name)
     const value = new RandomValues(this.#choices).of(column?.type ?? nativeType("int"))
     const selection = this.#selection(table, false)
-    return { fragment: cql`SELECT ${selection.fragment} FROM ${table.name} ORDER BY ${name} ANN OF ${value} LIMIT ${number("int", this.#choices.between(1, 5))}`, isRepeatable: false, isUnpaged: true }
+    const limit = number("int", this.#choices.between(1, 5))
+    const order = cql`ORDER BY ${name} ANN OF ${value}`
+    const fragment = cql`SELECT ${selection.fragment} FROM ${table.name} ${order} LIMIT ${limit}`
+    return { table, fragment, isOrdered: false, isRepeatable: false, isUnpaged: true }
   }
 }
 

@@ -1,10 +1,12 @@
 // One keyspace on a server, and what is wrong with its answers. The server is simulated or real: a `Server` asks it.
-import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
+import { CONSISTENCY, type Consistency, ERROR_CODE } from "../../cql/errors.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { type Answer, type BatchStatement, errorOf } from "../../cql/protocol/client-side.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
 import type { CqlClient } from "../../simulation/client/cql-client.ts"
+import { type Rows, Wrong, compare } from "./answers.ts"
+import { type RewriteCounts, type RewriteReader, checkRewrite } from "./rewrite-check.ts"
 import type { Request, Step } from "./world.ts"
 
 export interface Server {
@@ -19,11 +21,9 @@ export interface Server {
   /** Lets time pass, so that something expires. */
   sleep(ms: number): Promise<void>
   nowSeconds(): number
-}
-
-/** An answer that no healthy server gives. */
-export class Wrong extends Error {
-  override readonly name = "Wrong"
+  /** Until all replicas have every write, and views hold what their tables do. */
+  converge(): Promise<void>
+  readsOf: RewriteReader["readsOf"]
 }
 
 /** Errors that say what is wrong with a statement. The others are about the cluster, which is well, or mean a bug. */
@@ -34,16 +34,19 @@ const MAX_PAGES = 2000
 
 type Prepared = NonNullable<AnswerText["prepared"]>
 
-interface Rows {
-  readonly lines: readonly string[]
-  readonly cells: readonly (readonly (Buffer | null)[])[]
+/** The settings of a read. `nowSeconds`: what is expired, for two reads that are compared; null: the server's time. */
+interface ReadSettings {
+  readonly nowSeconds: number | null
+  readonly consistency: Consistency
 }
 
 export class Session {
   readonly #server: Server
   readonly #prepared = new Map<string, Prepared>()
+  readonly #rewrites: RewriteCounts
 
-  constructor(server: Server) {
+  constructor(server: Server, rewrites: RewriteCounts) {
+    this.#rewrites = rewrites
     this.#server = server
   }
 
@@ -135,7 +138,7 @@ export class Session {
     return null
   }
 
-  async #index({ found, all, value }: Extract<Step, { kind: "index" }>): Promise<string | null> {
+  async #index({ found, all, value, isOrdered }: Extract<Step, { kind: "index" }>): Promise<string | null> {
     const now = this.#server.nowSeconds()
     const [by, rows] = [await this.#rows(found, now), await this.#rows(all, now)]
     if (typeof by === "string") return by
@@ -143,17 +146,30 @@ export class Session {
     const wanted = value.bytes ?? Buffer.alloc(0)
     const order = compareValues(value.type)
     const isWanted = (cell: Buffer | null | undefined): boolean => cell !== null && cell !== undefined && order(cell, 0, cell.length, wanted, 0, wanted.length) === 0
-    compare("an index finds other rows than there are", rows.lines.filter((_line, index) => index === 0 || isWanted(rows.cells[index - 1]?.[0])).toSorted(), by.lines.toSorted())
+    const matching = rows.lines.filter((_line, index) => index === 0 || isWanted(rows.cells[index - 1]?.[0]))
+    compare("an index finds other rows than there are", matching.toSorted(), by.lines.toSorted())
+    if (isOrdered === true) compare("an index finds the rows of a partition in another order", matching, by.lines)
     return null
   }
 
   /** All pages; a text: why it was refused. `nowSeconds`: what is expired, for two reads that are compared. */
   async #rows(request: Request, nowSeconds: number | null = null): Promise<Rows | string> {
+    if (request.rewrite === undefined) return this.#pages(request, { nowSeconds, consistency: CONSISTENCY.quorum })
+    await this.#server.converge()
+    const now = nowSeconds ?? this.#server.nowSeconds()
+    const reader: RewriteReader = {
+      read: (each, consistency) => this.#pages(each, { nowSeconds: now, consistency }),
+      readsOf: (views) => this.#server.readsOf(views),
+    }
+    return checkRewrite(request, request.rewrite, reader, this.#rewrites)
+  }
+
+  async #pages(request: Request, settings: ReadSettings): Promise<Rows | string> {
     const lines: string[] = []
     const cells: (readonly (Buffer | null)[])[] = []
     let pagingState: Buffer | null = null
     for (let page = 0; page < MAX_PAGES; page++) {
-      const answer = await this.#ask(request, pagingState, nowSeconds)
+      const answer = await this.#ask(request, pagingState, settings)
       if (answer.opcode === OPCODE.error) return this.#refusal(answer)
       const text = answerText(answer)
       // Lists with nulls in them, which ttl() and writetime() make, read as none.
@@ -177,10 +193,13 @@ export class Session {
     return message
   }
 
-  async #ask(request: Request, pagingState: Buffer | null, nowSeconds: number | null): Promise<Answer> {
+  async #ask(request: Request, pagingState: Buffer | null, { nowSeconds, consistency }: ReadSettings): Promise<Answer> {
     const { text, values, names, isPrepared, pageSize } = request
     const parameters = {
-      consistency: CONSISTENCY.quorum, ...(values.length === 0 ? {} : { values }), ...(names === null || isPrepared ? {} : { names }), ...(pageSize === 0 ? {} : { pageSize }),
+      consistency,
+      ...(values.length === 0 ? {} : { values }),
+      ...(names === null || isPrepared ? {} : { names }),
+      ...(pageSize === 0 ? {} : { pageSize }),
       ...(pagingState === null ? {} : { pagingState }), ...(nowSeconds === null ? {} : { nowSeconds }),
     }
     const client = await this.#server.client()
@@ -193,9 +212,4 @@ export class Session {
       this.#prepared.delete(text)
     }
   }
-}
-
-function compare(what: string, wanted: readonly string[], found: readonly string[]): void {
-  const at = Array.from({ length: Math.max(wanted.length, found.length) }, (_, index) => index).find((index) => wanted[index] !== found[index])
-  if (at !== undefined) throw new Wrong(`${what}\n  ${wanted[at] ?? "nothing"}\n  ${found[at] ?? "nothing"}`)
 }

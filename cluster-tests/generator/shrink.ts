@@ -8,7 +8,7 @@ export type Replay = (steps: readonly Step[]) => Promise<string | null>
 const MAX_RUNS = 3000
 const MAX_CPU_MS = 30_000
 /** Of tables and views. */
-const NAMES = /\b[tw]\d+\b/g
+const NAMES = /\b[twx]\d+\b/g
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|0x[0-9a-fA-F]*|[\w.-]+|\s+|./gs
 
 /** The fewest steps found that still fail with `problem`. The last of `steps` is the one that failed. */

@@ -9,14 +9,18 @@
 //   row      an INSERT of a whole row, and the row read back
 //   view     a view beside its table
 //   index    what an index finds beside what is there
+//
+// Every SELECT on a table that has views with query rewrite is also run with rewrite on and off (rewrite-check.ts).
 import { isMultiCell } from "../../data/cql-type.ts"
 import { type KeyForm, keyFormOf } from "../../data/types/key-form.ts"
 import type { Random } from "../../runtime/random.ts"
 import { Choices, EVERYTHING } from "./choices.ts"
 import { type Fragment, LITERAL, type Value, cql, join, mustBind, write } from "./fragment.ts"
 import { KEYSPACE, Model, type Table, columnsOf, isMultiCellCollection, keyColumns, nameOf } from "./model.ts"
+import { RewriteViews } from "./rewrite-views.ts"
 import { type SchemaChange, SchemaChanges } from "./schema-changes.ts"
-import { Selects } from "./selects.ts"
+import { type Select, Selects } from "./selects.ts"
+import { createWideTable, fillPartition } from "./wide-partitions.ts"
 import { Writes } from "./writes.ts"
 
 /** Every node's own. */
@@ -31,6 +35,17 @@ export interface Request {
   readonly isPrepared: boolean
   /** 0: all at once. */
   readonly pageSize: number
+  /** Set for a SELECT on a table whose views may answer it. */
+  readonly rewrite?: RewriteCheck
+}
+
+/** How the answers with query rewrite on and off are compared. */
+export interface RewriteCheck extends Pick<Select, "isOrdered" | "isRepeatable"> {
+  readonly views: readonly string[]
+  /** How many leading result columns are the partition key; 0: they do not show it. */
+  readonly partitionColumns: number
+  /** Whether rewrite is switched off by ALTER MATERIALIZED VIEW as well. */
+  readonly altersViews: boolean
 }
 
 export type Step =
@@ -41,7 +56,14 @@ export type Step =
   | { readonly kind: "same"; readonly requests: readonly [Request, Request] }
   | { readonly kind: "row"; readonly write: Request; readonly read: Request; readonly expected: readonly (Buffer | null)[] }
   | { readonly kind: "view"; readonly view: Request; readonly base: Request; readonly keyCount: number; /** Of columns whose equal values may have other bytes in the view. */ readonly forms: readonly (KeyForm | null)[] }
-  | { readonly kind: "index"; readonly found: Request; readonly all: Request; readonly value: Value }
+  | {
+    readonly kind: "index"
+    readonly found: Request
+    readonly all: Request
+    readonly value: Value
+    /** Both name one partition, so both have its order. Absent: no. */
+    readonly isOrdered?: boolean
+  }
 
 export interface NextStep {
   readonly step: Step
@@ -60,6 +82,7 @@ export class World {
   readonly #changes: SchemaChanges
   readonly #writes: Writes
   readonly #selects: Selects
+  readonly #rewriteViews: RewriteViews
   readonly #first: Iterator<SchemaChange>
   /** Prepared earlier, perhaps for another schema. */
   readonly #prepared: Request[] = []
@@ -69,7 +92,19 @@ export class World {
     this.#changes = new SchemaChanges(this.#choices, this.#model)
     this.#writes = new Writes(this.#choices, this.#model)
     this.#selects = new Selects(this.#choices, this.#model)
-    this.#first = this.#changes.first()
+    this.#rewriteViews = new RewriteViews(this.#choices, this.#model)
+    this.#first = this.#firstChanges()
+  }
+
+  *#firstChanges(): Generator<SchemaChange> {
+    yield* this.#changes.first()
+    if (this.#choices.profile.hasExtensions !== true) return
+    yield* createWideTable(this.#choices, this.#model)
+    const wide = this.#model.tables.at(-1) as Table
+    for (const table of [wide, wide, this.#model.tables[0] as Table]) {
+      const change = this.#rewriteViews.create(table)
+      if (change !== null) yield change
+    }
   }
 
   next(): NextStep {
@@ -77,16 +112,20 @@ export class World {
     const first = this.#first.next()
     if (first.done !== true) return this.#change(first.value)
     if (this.#model.tables.length === 0) return this.#change(this.#changes.next())
+    const { hasExtensions = false } = choices.profile
     return choices.weighted([
+      [this.#model.rewriteViews.length > 0 ? 20 : 0, () => this.#select(this.#rewriteViews.select())],
+      [hasExtensions ? 3 : 0, () => this.#fill()],
+      [hasExtensions ? 1 : 0, () => this.#createRewriteView()],
       [50, () => this.#ask(this.#writes.next())],
-      [35, () => this.#ask(this.#selects.next().fragment)],
+      [35, () => this.#select(this.#selects.next())],
       [10, () => this.#same()],
       [3, () => this.#batch()],
       [1, () => ({ step: choices.one([{ kind: "flush" as const }, { kind: "sleep" as const, ms: 2500 }]), production: null, accepted: () => undefined })],
       [1, () => this.#ask([this.#question()])],
       [3, () => this.#row()],
       [2, () => this.#view()],
-      [2, () => this.#index()],
+      [hasExtensions ? 6 : 2, () => this.#index()],
       // One takes Cassandra as long as fifty other statements.
       [choices.profile.isComparable ? 1 : 3, () => this.#change(this.#changes.next())],
       [this.#prepared.length > 0 ? 3 : 0, () => ({ step: { kind: "ask" as const, request: choices.one(this.#prepared), literal: null }, production: null, accepted: () => undefined })],
@@ -98,13 +137,45 @@ export class World {
     return { step: { kind: "ask", request, literal: request }, production: productionOf(text), accepted }
   }
 
-  #ask(fragment: Fragment): NextStep {
-    const request = this.#written(fragment, this.#choices.chance(70) ? 0 : this.#choices.one(PAGE_SIZES))
+  #createRewriteView(): NextStep {
+    const change = this.#rewriteViews.create(this.#choices.one(this.#model.tables.filter(({ base }) => base === null)))
+    return this.#change(change ?? this.#changes.next())
+  }
+
+  #fill(): NextStep {
+    const isSearched = (table: Table): boolean => table.indexes.length > 0 || this.#model.hasViews(table)
+    const tables = this.#model.tables.filter((table) => isSearched(table) && columnsOf(table, "clustering").length > 0)
+    const table = this.#choices.maybe(tables)
+    return this.#ask(table === null ? this.#writes.next() : fillPartition(this.#choices, table))
+  }
+
+  #select(select: Select): NextStep {
+    return this.#ask(select.fragment, this.#rewriteOf(select))
+  }
+
+  /** What a request needs in order to be run with rewrite on and off; nothing when its table has no such view. */
+  #rewriteOf(select: Omit<Select, "fragment" | "isUnpaged">): Pick<Request, "rewrite"> {
+    const { table, isOrdered, isRepeatable, showsPartitionKey = false } = select
+    const views = this.#model.rewriteViewsOf(table).map(({ name }) => name)
+    if (views.length === 0) return {}
+    const partitionColumns = showsPartitionKey ? columnsOf(table, "partition_key").length : 0
+    return { rewrite: { views, isOrdered, isRepeatable, partitionColumns, altersViews: this.#choices.chance(5) } }
+  }
+
+  /** A SELECT of plain columns, to be run with rewrite on and off. */
+  #checked(request: Request, table: Table, isOrdered: boolean): Request {
+    return { ...request, ...this.#rewriteOf({ table, isOrdered, isRepeatable: true }) }
+  }
+
+  #ask(fragment: Fragment, rewrite: Pick<Request, "rewrite"> = {}): NextStep {
+    const pageSize = this.#choices.chance(70) ? 0 : this.#choices.one(PAGE_SIZES)
+    const request = { ...this.#written(fragment, pageSize), ...rewrite }
     const accepted = (): void => {
       if (request.isPrepared) this.#prepared.push(request)
       if (this.#prepared.length > REMEMBERED) this.#prepared.shift()
     }
-    return { step: { kind: "ask", request, literal: mustBind(fragment) ? null : literally(fragment) }, production: productionOf(request.text), accepted }
+    const literal = mustBind(fragment) ? null : { ...literally(fragment), ...rewrite }
+    return { step: { kind: "ask", request, literal }, production: productionOf(request.text), accepted }
   }
 
   /** Each value written or bound, in the usual form or in another. */
@@ -116,9 +187,11 @@ export class World {
   }
 
   #same(): NextStep {
-    const { fragment, isRepeatable, isUnpaged } = this.#selects.next()
-    if (!isRepeatable || mustBind(fragment)) return this.#ask(fragment)
-    const other = this.#written(fragment, isUnpaged ? 0 : this.#choices.one(PAGE_SIZES))
+    const select = this.#selects.next()
+    const { fragment, isRepeatable, isUnpaged } = select
+    if (!isRepeatable || mustBind(fragment)) return this.#select(select)
+    const written = this.#written(fragment, isUnpaged ? 0 : this.#choices.one(PAGE_SIZES))
+    const other = { ...written, ...this.#rewriteOf(select) }
     return { step: { kind: "same", requests: [literally(fragment), other] }, production: productionOf(other.text), accepted: () => undefined }
   }
 
@@ -154,14 +227,17 @@ export class World {
       if (isMultiCellCollection(type) && bytes?.readInt32BE(0) === 0) return null
       return isMultiCell(type) && type.kind === "udt" && /^(ffffffff)*$/.test(bytes?.toString("hex") ?? "") ? null : (bytes ?? null)
     })
-    return { step: { kind: "row", write: this.#written(fragment, 0), read: this.#written(read, 0), expected }, production: "INSERT of a whole row", accepted: () => undefined }
+    const requests = { write: this.#written(fragment, 0), read: this.#checked(this.#written(read, 0), table, true) }
+    const step: Step = { kind: "row", ...requests, expected }
+    return { step, production: "INSERT of a whole row", accepted: () => undefined }
   }
 
   #view(): NextStep {
     const view = this.#choices.maybe(this.#model.tables.filter(({ base }) => base !== null))
-    if (view === null) return this.#ask(this.#selects.next().fragment)
+    if (view === null) return this.#select(this.#selects.next())
     const columns = view.columns.map(nameOf).join(", ")
-    const all = (table: Table): Request => literally([`SELECT ${columns} FROM ${table.name}`])
+    const all = (table: Table): Request =>
+      this.#checked(literally([`SELECT ${columns} FROM ${table.name}`]), table, false)
     const clusterings = columnsOf(view.base as Table, "clustering").map(({ name }) => name)
     const forms = view.columns.map(({ name, type }) => (clusterings.includes(name) ? keyFormOf(type) : null))
     return { step: { kind: "view", view: all(view), base: all(view.base as Table), keyCount: keyColumns(view).length, forms }, production: "SELECT of a view", accepted: () => undefined }
@@ -171,12 +247,21 @@ export class World {
   #index(): NextStep {
     const indexes = this.#model.tables.flatMap((table) => table.indexes.map((index) => ({ table, ...index })))
     const index = this.#choices.maybe(indexes.filter(({ part, column }) => (part === "simple" || part === "full") && column.type.kind !== "vector"))
-    if (index === null) return this.#ask(this.#selects.next().fragment)
+    if (index === null) return this.#select(this.#selects.next())
     const { table, column } = index
     const value = this.#choices.one(column.pool)
     const all = cql`SELECT ${[column, ...table.columns.filter((each) => each !== column)].map(nameOf).join(", ")} FROM ${table.name}`
-    const found = cql`${all} WHERE ${nameOf(column)} = ${value}`
-    return { step: { kind: "index", found: this.#written(found, this.#choices.one([0, ...PAGE_SIZES])), all: literally(all), value }, production: "SELECT by index", accepted: () => undefined }
+    const { hasExtensions = false } = this.#choices.profile
+    const isOrdered = hasExtensions && column.kind === "regular" && this.#choices.chance(40)
+    const named = isOrdered ? columnsOf(table, "partition_key") : []
+    const partition = named.map((each) => cql`${nameOf(each)} = ${this.#choices.one(each.pool)}`)
+    const found = cql`${all} WHERE ${join([...partition, cql`${nameOf(column)} = ${value}`], " AND ")}`
+    const requests = {
+      found: this.#checked(this.#written(found, this.#choices.one([0, ...PAGE_SIZES])), table, isOrdered),
+      all: this.#checked(literally(isOrdered ? cql`${all} WHERE ${join(partition, " AND ")}` : all), table, isOrdered),
+    }
+    const step: Step = { kind: "index", ...requests, value, isOrdered }
+    return { step, production: "SELECT by index", accepted: () => undefined }
   }
 }
 

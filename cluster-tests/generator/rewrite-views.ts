@@ -1,0 +1,188 @@
+// Views with query_rewrite = true, and SELECTs on their tables that they can answer, or nearly can.
+import { numericName } from "../../cql/functions/numbers.ts"
+import { referencesDuration } from "../../cql/schema/types.ts"
+import { isMultiCell } from "../../data/cql-type.ts"
+import type { Choices } from "./choices.ts"
+import { Expressions } from "./expressions.ts"
+import { type Fragment, LITERAL, cql, join, write } from "./fragment.ts"
+import { type Column, type Model, type RewriteView, type Table, columnsOf, keyColumns, nameOf } from "./model.ts"
+import type { SchemaChange } from "./schema-changes.ts"
+import type { Select } from "./selects.ts"
+import { number } from "./writes.ts"
+
+const MAX_VIEWS_PER_TABLE = 3
+const RANGES = ["<", "<=", ">", ">="] as const
+
+type Aggregate = NonNullable<RewriteView["aggregates"]>[number]
+
+export class RewriteViews {
+  readonly #choices: Choices
+  readonly #model: Model
+
+  constructor(choices: Choices, model: Model) {
+    this.#choices = choices
+    this.#model = model
+  }
+
+  /** Null: the table cannot have another such view. */
+  create(table: Table): SchemaChange | null {
+    const choices = this.#choices
+    if (table.isCounter || this.#model.rewriteViewsOf(table).length >= MAX_VIEWS_PER_TABLE) return null
+    // A condition on an indexed column is never rewritten.
+    const isIndexed = (column: Column): boolean => table.indexes.some((index) => index.column === column)
+    const [first, second] = choices.shuffled(scalarColumns(table).filter((column) => !isIndexed(column)))
+    const isFiltered = second !== undefined && choices.chance(25)
+    const operator = choices.one(["=", ...RANGES])
+    const filter = isFiltered ? { column: second, operator, value: choices.one(second.pool) } : null
+    const added = [first, isFiltered || choices.chance(75) ? undefined : second].filter((each) => each !== undefined)
+    const key = this.#key(table, added)
+    const hasGroups = choices.chance(40)
+    const groupKey = choices.chance(50) ? key : choices.one([keyColumns(table), added])
+    const view: RewriteView = {
+      name: this.#model.name("x"),
+      table,
+      key: hasGroups ? groupKey.slice(0, choices.between(0, 3)) : key,
+      partitionColumns: choices.chance(75) ? 1 : 2,
+      filter,
+      aggregates: hasGroups ? this.#aggregates(table) : null,
+    }
+    const definition = hasGroups ? groupsDefinition(view) : this.#rowsDefinition(view)
+    const text = `CREATE MATERIALIZED VIEW ${view.name} AS ${definition} query_rewrite = true`
+    return { text, accepted: () => void this.#model.rewriteViews.push(view) }
+  }
+
+  /** Mostly a new column before the table's key, as users write it; else any order. */
+  #key(table: Table, added: readonly Column[]): Column[] {
+    const [first, ...others] = added
+    const key = [...(first === undefined ? [] : [first]), ...keyColumns(table), ...others]
+    return this.#choices.chance(70) ? key : this.#choices.shuffled(key)
+  }
+
+  #aggregates(table: Table): Aggregate[] {
+    const choices = this.#choices
+    const numbers = scalarColumns(table).filter(({ type }) => numericName(type) !== null)
+    const ofColumn = choices.some(scalarColumns(table)).slice(0, 2).map((column): Aggregate => {
+      const name = choices.one(["min", "max", "count", ...(numbers.includes(column) ? ["sum", "avg"] : [])])
+      return choices.chance(85) ? () => `${name}(${nameOf(column)})` : () => `max(writetime(${nameOf(column)}))`
+    })
+    const [a, b] = [choices.maybe(numbers), choices.maybe(numbers)]
+    if (a === null || b === null) return [() => "count(*)", ...ofColumn]
+    // These fail for some rows or groups.
+    const ratios = [() => `sum(${nameOf(a)} / ${nameOf(b)})`, () => `sum(${nameOf(a)}) / min(${nameOf(b)})`]
+    return choices.shuffled([() => "count(*)", ...ofColumn, choices.one(ratios)])
+  }
+
+  /** Up to the last option. */
+  #rowsDefinition(view: RewriteView): string {
+    const choices = this.#choices
+    const { table, key, partitionColumns } = view
+    const hasAliases = choices.chance(25)
+    const nameInView = (column: Column): string => nameOf({ name: hasAliases ? `a_${column.name}` : column.name })
+    const selectors = columnsOf(table, "partition_key", "clustering", "regular")
+      .map((column) => (hasAliases ? `${nameOf(column)} AS ${nameInView(column)}` : nameOf(column)))
+    const clustering = key.slice(partitionColumns)
+    const primaryKey = [`(${key.slice(0, partitionColumns).map(nameInView).join(", ")})`, ...clustering.map(nameInView)]
+    const directions = clustering.map((column) => `${nameInView(column)} ${choices.one(["ASC", "DESC"])}`)
+    const hasOrder = directions.length > 0 && choices.chance(40)
+    const order = hasOrder ? ` CLUSTERING ORDER BY (${directions.join(", ")}) AND` : ""
+    const from = `FROM ${table.name}${whereOf(view)}`
+    return `SELECT ${selectors.join(", ")} ${from} PRIMARY KEY (${primaryKey.join(", ")}) WITH${order}`
+  }
+
+  /** REQUIRES: there is such a view. */
+  select(): Select {
+    const choices = this.#choices
+    // Mostly of the table that has the most rows: the views on it are made first.
+    const { rewriteViews } = this.#model
+    const view = choices.one(choices.chance(60) ? rewriteViews.slice(0, 2) : rewriteViews)
+    const { table, aggregates } = view
+    const operators = this.#operators(view)
+    const partition = columnsOf(table, "partition_key")
+    const isOrdered = partition.every((column) => ["=", "IN"].includes(operators.get(column) ?? ""))
+    const relations = [...operators].map(([column, operator]) => this.#relation(view, column, operator))
+    const where = relations.length === 0 ? [] : cql` WHERE ${join(choices.shuffled(relations), " AND ")}`
+    const filtering = choices.chance(85) ? " ALLOW FILTERING" : ""
+    const common = { table, isOrdered, isUnpaged: false }
+    if (aggregates !== null) {
+      const grouped = view.key
+        .filter((column) => operators.get(column) !== "=" || (column.kind !== "regular" && choices.chance(30)))
+        .map(nameOf)
+      const selectors = [...grouped, ...choices.some(aggregates, 1).map((aggregate) => aggregate())].join(", ")
+      const groupBy = grouped.length === 0 ? "" : ` GROUP BY ${grouped.join(", ")}`
+      const fragment = cql`SELECT ${selectors} FROM ${table.name}${where}${groupBy}${filtering}`
+      return { ...common, fragment, isRepeatable: true }
+    }
+
+    const expressions = new Expressions(choices, this.#model, table)
+    const isAggregating = choices.chance(15)
+    const selectors = choices.many(1, 2, () => expressions.any(0, isAggregating))
+    const keys = isAggregating ? [] : keyColumns(table).map((column): Fragment => [nameOf(column)])
+    const selection = join([...keys, ...selectors.map(({ fragment }) => fragment)], ", ")
+    const json = choices.chance(10) ? "JSON " : ""
+    const tail = isOrdered && choices.chance(50) ? this.#orderAndLimit(table) : []
+    return {
+      ...common,
+      fragment: cql`SELECT ${json}${selection} FROM ${table.name}${where}${tail}${filtering}`,
+      isRepeatable: selectors.every(({ isDeterministic }) => isDeterministic),
+      showsPartitionKey: !isAggregating && json === "",
+    }
+  }
+
+  /** The columns to restrict: those that the view needs, and some others. */
+  #operators({ table, key, partitionColumns, filter, aggregates }: RewriteView): Map<Column, string> {
+    const choices = this.#choices
+    const operators = new Map<Column, string>()
+    // The table can group only by its primary key, so the other columns of a group's key mostly get one value.
+    const listPercent = aggregates === null ? 20 : 5
+    const isKeyed = aggregates === null && choices.chance(35)
+    if (isKeyed) for (const column of columnsOf(table, "partition_key")) operators.set(column, "=")
+    key.forEach((column, index) => {
+      // Cassandra refuses IN on a part of the partition key.
+      const named = choices.chance(listPercent) && column.kind !== "partition_key" ? "IN" : "="
+      if (index < partitionColumns) operators.set(column, named)
+      else if (!operators.has(column) && (column.kind === "regular" || choices.chance(20))) {
+        operators.set(column, choices.chance(aggregates === null ? 50 : 90) ? named : choices.one(RANGES))
+      }
+    })
+    if (filter !== null) operators.set(filter.column, choices.chance(80) ? filter.operator : choices.one(RANGES))
+    const other = aggregates === null && choices.chance(15) ? choices.maybe(scalarColumns(table)) : null
+    if (other !== null && !operators.has(other)) operators.set(other, choices.one(["=", ...RANGES]))
+    return operators
+  }
+
+  #relation({ filter }: RewriteView, column: Column, operator: string): Fragment {
+    const choices = this.#choices
+    const list = (): Fragment => join(choices.many(1, 3, () => [choices.one(column.pool)]), ", ")
+    if (operator === "IN") return cql`${nameOf(column)} IN (${list()})`
+    const value = filter?.column === column && choices.chance(80) ? filter.value : choices.one(column.pool)
+    return cql`${nameOf(column)} ${operator} ${value}`
+  }
+
+  #orderAndLimit(table: Table): Fragment {
+    const choices = this.#choices
+    const [first] = columnsOf(table, "clustering")
+    if (first === undefined) return []
+    const limit = choices.chance(60) ? cql` LIMIT ${number("int", choices.between(1, 5))}` : []
+    return cql` ORDER BY ${nameOf(first)} ${choices.one(["ASC", "DESC"])}${limit}`
+  }
+}
+
+/** Up to the last option. */
+function groupsDefinition(view: RewriteView): string {
+  const { table, key, partitionColumns, aggregates } = view
+  const names = key.map(nameOf)
+  const selectors = [...names, ...(aggregates ?? []).map((aggregate, index) => `${aggregate()} AS a${index}`)]
+  const primaryKey = [`(${names.slice(0, partitionColumns).join(", ")})`, ...names.slice(partitionColumns)].join(", ")
+  const groups = key.length === 0 ? "" : ` GROUP BY ${names.join(", ")} PRIMARY KEY (${primaryKey})`
+  return `SELECT ${selectors.join(", ")} FROM ${table.name}${whereOf(view)}${groups} WITH`
+}
+
+function whereOf({ filter }: RewriteView): string {
+  if (filter === null) return ""
+  return write(cql` WHERE ${nameOf(filter.column)} ${filter.operator} ${filter.value}`, LITERAL).text
+}
+
+/** The regular columns that can be compared and can be in a key. */
+function scalarColumns(table: Table): Column[] {
+  return columnsOf(table, "regular").filter(({ type }) => !isMultiCell(type) && !referencesDuration(type))
+}
