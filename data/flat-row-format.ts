@@ -1,6 +1,7 @@
 // FlatRows and the row format (row-format.ts): from its bytes and to them, without an object per cell.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "./bytes.ts"
+import { itemClusteringSize, setItemClusteringSize } from "./clustering-size.ts"
 import type { FlatRow } from "./flat-row.ts"
 import { CELL_KIND } from "./row.ts"
 import { FLAG } from "./row-format.ts"
@@ -16,7 +17,7 @@ export function readFlatRow(row: FlatRow, bytes: Buffer, at: number): boolean {
   const flags = bytes[at + 4] as number
   if ((flags & (FLAG.range | FLAG.static)) !== 0) return false
   const end = at + readUint32(bytes, at)
-  const clusteringEnd = at + HEADER_BYTES + readUint16(bytes, at + 6)
+  const clusteringEnd = at + HEADER_BYTES + itemClusteringSize(bytes, at)
   if (end > bytes.length || clusteringEnd > end) new ByteReader(bytes, at).fail("a whole row")
   row.clear(bytes, at + HEADER_BYTES, clusteringEnd)
   const to = (flags & FLAG.simple) !== 0 ? readSimple(row, bytes, clusteringEnd, flags) : readGeneral(row, bytes, clusteringEnd, end, flags)
@@ -111,8 +112,7 @@ export function endFlatItem(row: FlatRow, out: ByteWriter, at: number): void {
   const bytes = out.buffer
   writeInt32(bytes, at, out.length - at)
   bytes[at + 4] = (isSimple ? FLAG.simple : 0) | (row.hasMarker ? FLAG.marker : 0) | (row.hasDeletion ? FLAG.deletion : 0)
-  bytes[at + 5] = 0
-  writeUint16(bytes, at + 6, clusteringSize)
+  setItemClusteringSize(bytes, at, clusteringSize)
 }
 
 function writeSimpleHeader(row: FlatRow, out: ByteWriter): void {

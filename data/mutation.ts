@@ -26,6 +26,7 @@
 import type { Buffer } from "../runtime/pure.ts"
 import { assert } from "../runtime/pure.ts"
 import { type ByteReader, ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "./bytes.ts"
+import { setItemClusteringSize } from "./clustering-size.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import { FLAG, encodeRangeTombstone, encodeRow } from "./row-format.ts"
@@ -132,7 +133,6 @@ export class MutationWriter {
     this.#countItem()
     this.#rowAt = this.out.grow(8)
     this.out.buffer[this.#rowAt + 4] = FLAG.simple | (marker ? FLAG.marker : 0) | (isStatic ? FLAG.static : 0)
-    this.out.buffer[this.#rowAt + 5] = 0
   }
 
   clusteringValue(source: Buffer, from: number, length: number): void {
@@ -142,7 +142,7 @@ export class MutationWriter {
   /** `columns` is encodeColumnsHeader's. */
   simpleHeader(timestampHigh: number, timestampLow: number, columns: Buffer): void {
     const out = this.out
-    writeUint16(out.buffer, this.#rowAt + 6, out.length - this.#rowAt - 8)
+    setItemClusteringSize(out.buffer, this.#rowAt, out.length - this.#rowAt - 8)
     out.timestamp(timestampHigh, timestampLow)
     out.copy(columns, 0, columns.length)
   }

@@ -6,8 +6,7 @@
 //   offset  field
 //   0       u32  size              of the whole item, this field included
 //   4       u8   flags             see FLAG
-//   5       u8   reserved          0
-//   6       u16  clusteringSize    bytes of the next field; range tombstone: of the start bound
+//   5       u24  clusteringSize    bytes of the next field; range tombstone: of the start bound
 //   8       clustering             protocol [bytes] (i32 length, content) for each clustering column; none for a static row.
 //                                  Rows of compact tables may lack the last columns: those have length -1
 //
@@ -36,19 +35,20 @@
 //
 //           start                  clusteringSize bytes: an encoded prefix; empty is open
 //           u8   bounds            1: start inclusive, 2: end inclusive
-//           u16  endSize
+//           u16  endSize           longer if it needs to be: see clustering-size.ts
 //           end
 //           i64  timestamp, u32 localDeletionTime
 //
 // Canonical: equal rows have equal bytes. A row that can be SIMPLE must be; ids ascend; nothing is said twice.
 //
-// Versions: the container's version covers this layout. 1: this one. Early builds know no long paths, and wrote none.
+// Versions: the container's version covers this layout. 1: this one. Early builds know no long paths, and wrote none. Releases
+// that know no clusterings above 65,535 bytes wrote 0 at offset 5.
 //
 // What is bad about it: a row of one cell has 20 bytes before its first value; the column ids are repeated in each row; a
-// general row must be walked to find one cell; clustering is limited to 65,535 bytes with the sizes of its values, which
-// Cassandra does not count.
+// general row must be walked to find one cell.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { type ByteReader, ByteWriter, readInt32, readUint16, readUint32 } from "./bytes.ts"
+import { itemClusteringSize, readClusteringSize, writeClusteringSize } from "./clustering-size.ts"
 import { CELL_KIND, type Cell, type CellKind, type ComplexDeletion, type RangeTombstone, type Row } from "./row.ts"
 
 export const FLAG = { static: 1, simple: 2, marker: 4, deletion: 8, range: 16 } as const
@@ -71,7 +71,7 @@ export function clusteringStart(at: number): number {
   return at + HEADER_SIZE
 }
 export function clusteringEnd(bytes: Buffer, at: number): number {
-  return at + HEADER_SIZE + readUint16(bytes, at + 6)
+  return at + HEADER_SIZE + itemClusteringSize(bytes, at)
 }
 /** REQUIRES: a SIMPLE row. Where its timestamp, its columns header (u16 count, ids) and its values start. */
 export function simpleTimestampAt(bytes: Buffer, at: number): number {
@@ -198,8 +198,8 @@ export function encodeRow(row: Row, out: ByteWriter): void {
     (row.isStatic ? FLAG.static : 0) | (simple ? FLAG.simple : 0) | (row.marker !== null ? FLAG.marker : 0) | (row.deletion !== null ? FLAG.deletion : 0)
   out.uint32(0)
   out.uint8(flags)
-  out.uint8(0)
-  out.uint16(row.clustering.length)
+  out.uint8(row.clustering.length >>> 16)
+  out.uint16(row.clustering.length & 0xffff)
   out.bytes(row.clustering)
   if (simple) encodeSimple(row, out)
   else encodeGeneral(row, out)
@@ -263,8 +263,8 @@ export function decodeRow(reader: ByteReader): Row {
   const size = reader.uint32("row size")
   const flags = reader.uint8("row flags")
   if ((flags & FLAG.range) !== 0) reader.fail("a row, found a range tombstone")
-  reader.uint8("reserved")
-  const clustering = reader.bytes(reader.uint16("clustering size"), "clustering")
+  const sizeHigh = reader.uint8("high byte of the size") << 16
+  const clustering = reader.bytes(sizeHigh | reader.uint16("clustering size"), "clustering")
   const row = (flags & FLAG.simple) !== 0 ? decodeSimple(reader, flags, clustering) : decodeGeneral(reader, flags, clustering)
   if (reader.at !== start + size) reader.fail(`a row of ${size} bytes, found ${reader.at - start}`)
   return row
@@ -323,11 +323,11 @@ export function encodeRangeTombstone(tombstone: RangeTombstone, out: ByteWriter)
   const start = out.length
   out.uint32(0)
   out.uint8(FLAG.range)
-  out.uint8(0)
-  out.uint16(tombstone.start.length)
+  out.uint8(tombstone.start.length >>> 16)
+  out.uint16(tombstone.start.length & 0xffff)
   out.bytes(tombstone.start)
   out.uint8((tombstone.startInclusive ? 1 : 0) | (tombstone.endInclusive ? 2 : 0))
-  out.uint16(tombstone.end.length)
+  writeClusteringSize(out, tombstone.end.length)
   out.bytes(tombstone.end)
   out.timestamp(tombstone.deletion.timestampHigh, tombstone.deletion.timestampLow)
   out.uint32(tombstone.deletion.localDeletionTime)
@@ -340,10 +340,10 @@ export function decodeRangeTombstone(reader: ByteReader): RangeTombstone {
   const size = reader.uint32("range tombstone size")
   const flags = reader.uint8("flags")
   if ((flags & FLAG.range) === 0) reader.fail("a range tombstone, found a row")
-  reader.uint8("reserved")
-  const start = reader.bytes(reader.uint16("start size"), "start bound")
+  const sizeHigh = reader.uint8("high byte of the size") << 16
+  const start = reader.bytes(sizeHigh | reader.uint16("start size"), "start bound")
   const bounds = reader.uint8("bounds")
-  const end = reader.bytes(reader.uint16("end size"), "end bound")
+  const end = reader.bytes(readClusteringSize(reader, "end size"), "end bound")
   const deletion = decodeDeletion(reader)
   if (reader.at !== at + size) reader.fail(`a range tombstone of ${size} bytes, found ${reader.at - at}`)
   return { start, startInclusive: (bounds & 1) !== 0, end, endInclusive: (bounds & 2) !== 0, deletion }

@@ -2,6 +2,7 @@
 // similarity_dot_product have it: greater is nearer.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ByteReader, ByteWriter } from "./bytes.ts"
+import { readClusteringSize, writeClusteringSize } from "./clustering-size.ts"
 import type { Token } from "./topology.ts"
 
 /** Messages name them by their place here. */
@@ -24,12 +25,12 @@ export interface NearPlace {
   readonly similarity: number
 }
 
-/** i64 token, u16 key size, key, u16 clustering size, clustering. */
+/** i64 token, u16 key size, key, clustering size (clustering-size.ts), clustering. */
 export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Array, out: ByteWriter): void {
   out.timestamp(token.high, token.low)
   out.uint16(key.length)
   out.bytes(key)
-  out.uint16(clustering.length)
+  writeClusteringSize(out, clustering.length)
   out.bytes(clustering)
 }
 
@@ -37,7 +38,8 @@ export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Arra
 export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
   const token = { high: reader.int32("token"), low: reader.uint32("token") }
   const key = reader.bytes(reader.uint16("key size"), "key")
-  return { token, key, clustering: reader.bytes(reader.uint16("clustering size"), "clustering"), similarity }
+  const clustering = reader.bytes(readClusteringSize(reader, "clustering size"), "clustering")
+  return { token, key, clustering, similarity }
 }
 
 /**

@@ -16,6 +16,7 @@
 // What is bad about it: every replica sends figures, though those of one are used.
 import { prefixOf } from "../../cql/select/select-groups.ts"
 import { ByteReader, ByteWriter, lastingCopy } from "../../data/bytes.ts"
+import { readClusteringSize, writeClusteringSize } from "../../data/clustering-size.ts"
 import { componentCount } from "../../data/comparator.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -60,7 +61,7 @@ export function sendSpans(spans: readonly Span[], sink: RowSink): void {
   for (const { end, figures } of spans) {
     out.reset()
     out.uint32(0)
-    out.uint16(end?.length ?? 0)
+    writeClusteringSize(out, end?.length ?? 0)
     if (end !== null) out.bytes(end)
     figures.write(out)
     out.patchUint32(0, out.length)
@@ -73,7 +74,7 @@ export function receivedSpans(response: Buffer): SentSpan[] {
   const spans: SentSpan[] = []
   replayResponse(response, liveRows((bytes, from, to) => {
     const reader = new ByteReader(bytes, from + 4, to)
-    const end = reader.bytes(reader.uint16("size of a boundary"), "boundary")
+    const end = reader.bytes(readClusteringSize(reader, "size of a boundary"), "boundary")
     spans.push({ end: end.length === 0 ? null : end, figures: reader.bytes(reader.remaining, "figures") })
   }))
   if (spans.length === 0) new ByteReader(response).fail("a span")

@@ -45,7 +45,7 @@ import { PartitionQueue } from "../requests/partition-queue.ts"
 import { ResponseWriter, digestResponse, replayResponse } from "../reads/read-response.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { RequestTable } from "../requests/request-table.ts"
-import { checkDerivedKeys } from "../views/key-limits.ts"
+import { checkDerivedKeys, checkLongClusterings } from "../views/key-limits.ts"
 import { isVoid } from "../writes/local-writes.ts"
 import type { WritePath } from "../writes/write-path.ts"
 import { type Proposal, isUnfinished, proposalAfter } from "./acceptor.ts"
@@ -148,6 +148,7 @@ export class PaxosProposer {
     const { schema } = this.#deps.metadata.current()
     const oversized = oversizedMutation(update, count, schema, this.#deps.maxMutationBytes)
     if (oversized !== null) throw oversized
+    checkLongClusterings(update, count, this.#deps.metadata)
     checkDerivedKeys(update, count, schema)
     return update
   }

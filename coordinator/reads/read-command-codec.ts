@@ -9,7 +9,7 @@
 //   partition:  i64 token, u16 keySize, key
 //   range:      i64 start, i64 end
 //   [nearest]   u16 column, u32 count, u8 similarity, u32 dimension, f32 × dimension
-//   [after]     i64 token, u16 keySize, key, [u16 size, clustering]
+//   [after]     i64 token, u16 keySize, key, [size (data/clustering-size.ts), clustering]
 //   [slices]    u32 count, { u8 bounds (1: start inclusive, 2: end inclusive, 4: sizes are u32), u16 size, start, u16 size, end }
 //               each: a limit may be longer than any clustering
 //   [figures]   u8 level; only with slices
@@ -20,6 +20,7 @@
 // not know it answer without one. Versions: the transport's handshake fixes them. 1: this one.
 // What is bad about it: the whole command goes to every replica again for each page.
 import { type ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import { readClusteringSize, writeClusteringSize } from "../../data/clustering-size.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
@@ -53,7 +54,10 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   if (after !== null) {
     out.timestamp(after.token.high, after.token.low)
     sized(after.key, out)
-    if (after.clustering !== null) sized(after.clustering, out)
+    if (after.clustering !== null) {
+      writeClusteringSize(out, after.clustering.length)
+      out.bytes(after.clustering)
+    }
   }
   if (slices === null) return
   out.uint32(slices.length)
@@ -88,7 +92,7 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
   const after =
     (flags & FLAG.after) === 0
       ? null
-      : { token: decodeToken(reader), key: bytes(reader), clustering: (flags & FLAG.clustering) === 0 ? null : bytes(reader) }
+      : { token: decodeToken(reader), key: bytes(reader), clustering: (flags & FLAG.clustering) === 0 ? null : clustering(reader) }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
   const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("level of figures")
   if (reader.remaining !== 0) reader.fail("the end of a read command")
@@ -124,6 +128,10 @@ function decodeSlices(reader: ByteReader): ClusteringSlice[] {
 function sized(value: Uint8Array, out: ByteWriter): void {
   out.uint16(value.length)
   out.bytes(value)
+}
+
+function clustering(reader: ByteReader): Buffer {
+  return reader.bytes(readClusteringSize(reader, "size"), "bytes")
 }
 
 function bytes(reader: ByteReader): Buffer {

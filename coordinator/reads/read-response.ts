@@ -19,6 +19,7 @@
 // What is bad about it: a row is never split, so a row that is larger than a message cannot be sent.
 import { type Buffer, md5 } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
+import { writeClusteringSize } from "../../data/clustering-size.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -172,7 +173,7 @@ class FormedClusterings implements RowSink {
     out.uint8(live ? ENTRY.liveRow : ENTRY.row)
     out.uint8(itemFlags(bytes, from))
     const clustering = this.#form(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
-    out.uint16(clustering.length)
+    writeClusteringSize(out, clustering.length)
     out.bytes(clustering)
     out.bytes(bytes.subarray(clusteringEnd(bytes, from), to))
     return true

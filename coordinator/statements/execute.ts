@@ -44,7 +44,7 @@ import { type RoleExecutionDeps, executeRoleStatement } from "./role-execution.t
 import { executeSchema, executeTruncate } from "./schema-execution.ts"
 import { ReadRun, WriteRun } from "./statement-runs.ts"
 import { type TraceSession, Tracing } from "./tracing.ts"
-import { SUSPECT_BYTES, checkDerivedKeys } from "../views/key-limits.ts"
+import { SUSPECT_BYTES, checkDerivedKeys, checkLongClusterings } from "../views/key-limits.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import { chooseRewrite } from "./rewrite-choice.ts"
 import type { Completion } from "../requests/coordinator.ts"
@@ -457,6 +457,7 @@ export class StatementExecutor implements Executor {
     const { schema } = this.#deps.metadata.current()
     const oversized = oversizedMutation(mutations, count, schema, this.#deps.coordinator.maxMutationBytes)
     if (oversized !== null) throw oversized
+    checkLongClusterings(mutations, count, this.#deps.metadata)
     checkDerivedKeys(mutations, count, schema)
   }
 

@@ -2,15 +2,18 @@
 // Cassandra's older indexes would not take. Only the client can be told; a replica takes whatever another one took.
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
+import { MAX_SHORT_CLUSTERING, itemClusteringSize } from "../../data/clustering-size.ts"
 import { mutationKey, visitMutation } from "../../data/mutation.ts"
 import { visitTerms } from "../../data/index-terms.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "../../data/partition-key.ts"
-import { FLAG, decodeClustering, decodeRow, itemFlags } from "../../data/row-format.ts"
+import { FLAG, decodeClustering, decodeRangeTombstone, decodeRow, itemFlags } from "../../data/row-format.ts"
 import type { Row } from "../../data/row.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { viewKeyExcess } from "../../data/view-entry.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 
 const NO_VALUE = Buffer.alloc(0)
 /** A mutation with everything of which a longer key can be made is longer than this; shorter ones need no check. */
@@ -35,6 +38,21 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
       },
     })
   }
+}
+
+/** Throws InvalidRequestError for a clustering that a node of an older release would misread. */
+export function checkLongClusterings(mutations: Buffer, count: number, metadata: ClusterMetadata): void {
+  const outdated = mutations.length < SUSPECT_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  if (outdated === null) return
+  const item = (bytes: Buffer, from: number, to: number): void => {
+    const isRange = (itemFlags(bytes, from) & FLAG.range) !== 0
+    const endSize = isRange ? decodeRangeTombstone(new ByteReader(bytes, from, to)).end.length : 0
+    if (Math.max(itemClusteringSize(bytes, from), endSize) <= MAX_SHORT_CLUSTERING) return
+    const what = `A clustering key of more than ${MAX_SHORT_CLUSTERING} bytes, counting 4 for each column,`
+    throw new InvalidRequestError(outdatedMessage(outdated, what))
+  }
+  const reader = new ByteReader(mutations)
+  for (let left = count; left > 0; left--) visitMutation(reader, { update() {}, item })
 }
 
 function checkIndexes(table: TableSchema, key: Buffer, row: Row): void {

@@ -12,7 +12,7 @@
 //   18      u32  tokenLow
 //   22      u16  keySize
 //   24      key                   the base row's partition key
-//           u16  clusteringSize
+//           u16  clusteringSize   longer if it needs to be: see data/clustering-size.ts
 //           clustering            the base row's, as in row-format.ts
 //           u32  view             table id
 //           viewKey               to the end: the view row's full primary key, [bytes] each
@@ -25,6 +25,9 @@
 // What is bad about it: keys are repeated in every record although many obligations share them.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, CorruptionError, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
+import {
+  readClusteringSize, sizedClusteringEnd, sizedClusteringStart, writeClusteringSize,
+} from "../../data/clustering-size.ts"
 import { type FlatView, type KeyParts, writeValue } from "../../data/flat-entry.ts"
 import type { FlatRow } from "../../data/flat-row.ts"
 import { decodeClustering, encodeClustering } from "../../data/row-format.ts"
@@ -64,7 +67,7 @@ export function encodeObligation(fields: ObligationFields, out: ByteWriter): voi
   encodeHeader(out, fields.selfWritten, fields.base, fields.incarnation, fields.counter, fields.token.high, fields.token.low)
   out.uint16(fields.key.length)
   out.bytes(fields.key)
-  out.uint16(fields.clustering.length)
+  writeClusteringSize(out, fields.clustering.length)
   out.bytes(fields.clustering)
   out.uint32(fields.view)
   out.bytes(encodeClustering(fields.viewKey))
@@ -109,7 +112,7 @@ export class FlatObligations {
     encodeHeader(out, selfWritten, this.#base, this.#incarnation, counter, tokenHigh, tokenLow)
     out.uint16(this.#keyEnd - this.#keyStart)
     out.copy(this.#key as Buffer, this.#keyStart, this.#keyEnd)
-    out.uint16(clusteringEnd - clusteringStart)
+    writeClusteringSize(out, clusteringEnd - clusteringStart)
     out.copy(clusteringIn, clusteringStart, clusteringEnd)
     out.uint32(view.view.id)
     for (let index = 0; index < view.parts.length; index++) writeValue(out, view.parts[index] as number, this.#parts as KeyParts, keyRow, cell)
@@ -131,7 +134,7 @@ export function readObligation(reader: ByteReader): ObligationRecord {
   const counter = reader.uint32("counter")
   const token = { high: reader.int32("token"), low: reader.uint32("token") }
   const key = reader.bytes(reader.uint16("key size"), "key")
-  const clustering = reader.bytes(reader.uint16("clustering size"), "clustering")
+  const clustering = reader.bytes(readClusteringSize(reader, "clustering size"), "clustering")
   const view = reader.uint32("view")
   const viewKeyAt = reader.at
   const viewKey = reader.bytes(reader.remaining, "view key")
@@ -160,7 +163,7 @@ export function checkObligation(bytes: Buffer): void {
     return
   }
   const clusteringAt = KEY_AT + readUint16(bytes, KEY_SIZE_AT)
-  const viewAt = clusteringAt + 2 + (clusteringAt + 2 <= size ? readUint16(bytes, clusteringAt) : size)
+  const viewAt = clusteringAt + 6 <= size ? sizedClusteringEnd(bytes, clusteringAt) : size
   if (viewAt + 4 > size) decodeObligation(bytes)
   else checkValues(bytes, viewAt + 4, 0)
 }
@@ -183,11 +186,10 @@ export function keyEndOf(bytes: Buffer): number {
   return KEY_AT + readUint16(bytes, KEY_SIZE_AT)
 }
 export function clusteringStartOf(bytes: Buffer): number {
-  return keyEndOf(bytes) + 2
+  return sizedClusteringStart(bytes, keyEndOf(bytes))
 }
 export function viewAt(bytes: Buffer): number {
-  const at = keyEndOf(bytes)
-  return at + 2 + readUint16(bytes, at)
+  return sizedClusteringEnd(bytes, keyEndOf(bytes))
 }
 export function viewOf(bytes: Buffer): TableId {
   return readUint32(bytes, viewAt(bytes))

@@ -19,6 +19,8 @@ export interface ScalarFunction {
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
+  /** The type that a result column of this function is described as. Absent: `returnType`. */
+  readonly shownType?: CqlType | undefined
   /** Equal arguments give equal results: false for now(), uuid() and their like. */
   readonly deterministic: boolean
   /** Arguments are serialised values or null; so is the result. Throws InvalidRequestError. Keeps no reference to the arguments, but may return one. */
@@ -44,6 +46,8 @@ export interface AggregateFunction {
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
+  /** See ScalarFunction. */
+  readonly shownType?: CqlType | undefined
   newState(): AggregateState
 }
 

@@ -44,7 +44,18 @@ function scalarFunction(keyspace: string, descriptor: FunctionDescriptor): Scala
       throw failure(keyspace, descriptor, error)
     }
   }
-  return { kind: "scalar", keyspace, name, argumentTypes, returnType, deterministic: true, execute }
+  const shownType = shownTypeOf(descriptor)
+  return { kind: "scalar", keyspace, name, argumentTypes, returnType, shownType, deterministic: true, execute }
+}
+
+const LEGACY_TIMEUUID: CqlType = {
+  kind: "native", name: "timeuuid", custom: { className: "org.apache.cassandra.db.marshal.LegacyTimeUUIDType" },
+}
+
+/** Cassandra describes the timeuuid that a Java function returns as a custom type, which drivers read as bytes. */
+function shownTypeOf({ language, returnType }: FunctionDescriptor): CqlType | undefined {
+  const isTimeUuid = returnType.kind === "native" && returnType.name === "timeuuid"
+  return language === "java" && isTimeUuid ? LEGACY_TIMEUUID : undefined
 }
 
 function loaded(scripts: ScriptHost | undefined, { argumentNames, argumentTypes, returnType, calledOnNullInput, language, body }: FunctionDescriptor): Script {
@@ -92,5 +103,6 @@ function aggregateFunction(keyspace: KeyspaceSchema, descriptor: AggregateDescri
       },
     }
   }
-  return { kind: "aggregate", keyspace: keyspace.name, name, argumentTypes, returnType, newState }
+  const { shownType } = final ?? next
+  return { kind: "aggregate", keyspace: keyspace.name, name, argumentTypes, returnType, shownType, newState }
 }

@@ -131,7 +131,9 @@ class Lexer {
       if (durationStop > end) return this.#push(TOKEN.duration, source.slice(start, durationStop), start, durationStop)
     }
     const integerEnd = end
-    if (this.#codeAt(end) === DOT && this.#codeAt(end + 1) !== DOT) end = this.#skipDigits(end + 1)
+    // In `1..2` both points are the range symbol; in `1...2` the first ends the number.
+    const isRange = this.#codeAt(end + 1) === DOT && this.#codeAt(end + 2) !== DOT
+    if (this.#codeAt(end) === DOT && !isRange) end = this.#skipDigits(end + 1)
     end = this.#skipExponent(end)
     if (end !== integerEnd) checkExponent(source, source.slice(start, end))
     return this.#push(end === integerEnd ? TOKEN.integer : TOKEN.float, source.slice(start, end), start, end)

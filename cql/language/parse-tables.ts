@@ -41,8 +41,8 @@ export function parseCreateTable(stream: TokenStream): CreateTableStatement {
   const primaryKeys: PrimaryKeyDefinition[] = []
   stream.expectSymbol("(")
   do {
-    // A comma may stand before the closing parenthesis.
-    if (stream.isSymbol(")") && columns.length + primaryKeys.length > 0) break
+    // Every definition but the first may be empty.
+    if ((stream.isSymbol(")") || stream.isSymbol(",")) && columns.length + primaryKeys.length > 0) continue
     if (stream.takeWords("primary", "key")) primaryKeys.push(parsePrimaryKey(stream))
     else if (!stream.isIdentifier() && columns.length + primaryKeys.length > 0) throw stream.mismatch("')'")
     else columns.push(parseColumnDefinition(stream, true))

@@ -31,7 +31,8 @@ export function parseCreateType(stream: TokenStream): CreateTypeStatement {
   const fields: TypeField[] = []
   stream.expectSymbol("(")
   do {
-    if (stream.isSymbol(")") && fields.length > 0) break
+    // Every definition but the first may be empty.
+    if ((stream.isSymbol(")") || stream.isSymbol(",")) && fields.length > 0) continue
     fields.push(parseField(stream))
   } while (stream.takeSymbol(","))
   stream.expectSymbol(")")

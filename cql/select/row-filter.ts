@@ -1,6 +1,5 @@
 // What ALLOW FILTERING filters by: conditions on the values of a row, tested after the merge. A null satisfies nothing.
 import { Buffer, assert } from "../../runtime/pure.ts"
-import type { CqlType } from "../../data/cql-type.ts"
 import { analyze } from "../../data/index-analyzer.ts"
 import type { ColumnSchema, IndexSchema } from "../../data/schema.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
@@ -11,6 +10,7 @@ import type { BoundValues } from "../request.ts"
 import type { CollectionCondition, Limit, Restriction } from "./select-restriction.ts"
 import { type CompiledTerm, UNSET } from "../statements/term.ts"
 import { likeTest } from "./select-like.ts"
+import { SortedTuples } from "./sorted-tuples.ts"
 
 /** Values by slot, wherever they lie: a RowReader, say. */
 export interface SlotValues {
@@ -54,8 +54,8 @@ export function compileFilter(restriction: Restriction, slotOf: (column: ColumnS
       }
     case "in":
       return (values) => {
-        const tuples = restriction.tuples(values, true).map(own)
-        return (row) => tuples.some((tuple) => compareRow(row, operands, tuple) === 0)
+        const tuples = new SortedTuples(restriction.tuples(values, true).map(own), operands.map(({ compare }) => compare))
+        return (row) => tuples.search((tuple) => compareRow(row, operands, tuple)) >= 0
       }
     case "slice":
       return (values) => {
@@ -119,35 +119,57 @@ function compareRow(row: SlotValues, operands: readonly Operand[], tuple: readon
   return 0
 }
 
-export function compileCondition(condition: CollectionCondition, slotOf: (column: ColumnSchema) => number, analyzer: IndexSchema | null = null): FilterSource {
-  const { column, kind } = condition
+/**
+ * CONTAINS, CONTAINS KEY and `m[k] = v`. Conditions of one kind on one column are tested together, in one pass over the
+ * collection. `analyzerOf` gives the index that says what is equal, or null.
+ */
+export function compileConditions(
+  conditions: readonly CollectionCondition[],
+  slotOf: (column: ColumnSchema) => number,
+  analyzerOf: (condition: CollectionCondition) => IndexSchema | null,
+): FilterSource[] {
+  const groups = Map.groupBy(conditions, ({ column, kind }) => `${kind} ${column.name}`)
+  return [...groups.values()].map((group) => {
+    const first = group[0] as CollectionCondition
+    return compileGroup(group, slotOf(first.column), analyzerOf(first))
+  })
+}
+
+export function compileCondition(
+  condition: CollectionCondition, slotOf: (column: ColumnSchema) => number, analyzer: IndexSchema | null = null,
+): FilterSource {
+  return compileGroup([condition], slotOf(condition.column), analyzer)
+}
+
+function compileGroup(group: readonly CollectionCondition[], slot: number, analyzer: IndexSchema | null): FilterSource {
+  const { column, kind } = group[0] as CollectionCondition
   const analyzed = (value: Buffer): Buffer => (analyzer === null ? value : asBuffer(analyze(analyzer, value)))
-  const slot = slotOf(column)
   const type = column.type
   assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
   const stride = type.kind === "map" ? 2 : 1
-  const elementType: CqlType = type.kind === "map" ? (kind === "containsKey" ? type.key : type.value) : type.element
-  const equals = equality(elementType)
-  const keyEquals = type.kind === "map" ? equality(type.key) : equals
+  // A condition is the tuple (element) or, of a map's entry, (value, key).
+  const types = type.kind !== "map" ? [type.element] : kind === "containsKey" ? [type.key] : [type.value, type.key]
+  const comparators = types.map((each) => compareValues(each))
   return (values) => {
-    const key = condition.key === null ? null : filterValue(condition.key, column, values, "map key ")
-    const wanted = analyzed(filterValue(condition.value, column, values, condition.key === null ? "value " : "map value "))
+    const tuples = group.map(({ key, value }): Buffer[] => {
+      if (key === null) return [analyzed(filterValue(value, column, values))]
+      const boundKey = filterValue(key, column, values, "map key ")
+      return [analyzed(filterValue(value, column, values, "map value ")), boundKey]
+    })
+    const wanted = new SortedTuples(tuples, comparators)
     return (row) => {
       const value = row.value(slot)
       if (value === null) return false
       const parts = unpackCollection(value)
-      for (let at = 0; at < parts.length; at += stride) {
-        const element = parts[kind === "containsKey" ? at : at + stride - 1] as Buffer
-        if (equals(analyzed(element), wanted) && (key === null || keyEquals(parts[at] as Buffer, key))) return true
+      const found = new Set<number>()
+      for (let at = 0; at < parts.length && found.size < wanted.size; at += stride) {
+        const element = analyzed(parts[kind === "containsKey" ? at : at + stride - 1] as Buffer)
+        const index = wanted.indexOf(kind === "element" ? [element, parts[at] as Buffer] : [element])
+        if (index >= 0) found.add(index)
       }
-      return false
+      return found.size === wanted.size
     }
   }
-}
-
-function equality(type: CqlType): (a: Buffer, b: Buffer) => boolean {
-  const compare = compareValues(type)
-  return (a, b) => compare(a, 0, a.length, b, 0, b.length) === 0
 }
 
 /** A copy. `what`: of a map's entry, before the word `value`. Throws InvalidRequestError for null and unset. */

@@ -24,6 +24,8 @@ export interface Scope {
 
 export interface Expression {
   readonly type: CqlType
+  /** The type in the result's metadata, where that is not `type`. */
+  readonly shownType?: CqlType | undefined
   /** As the result's metadata names the column. */
   readonly name: string
   evaluate(scope: Scope): Uint8Array | null

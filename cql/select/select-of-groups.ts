@@ -15,7 +15,7 @@ import type { Selectable, Term } from "../language/ast-terms.ts"
 import { BindVariables } from "../statements/bind-variables.ts"
 import type { CompileContext } from "../statements/term.ts"
 import { nodesIn, parseExpression, replaceColumns } from "../views/expression-tree.ts"
-import { type FilterSource, compileCondition, compileFilter } from "./row-filter.ts"
+import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
 import { type AcrossGroups, compileAcrossGroups } from "./select-across-groups.ts"
 import { havingOf, isNativeAggregate } from "./select-having.ts"
 import { columnNamed } from "./select-restriction.ts"
@@ -98,7 +98,7 @@ function groupFilters(
   if (asked.where.length === 0) return []
   if (asked.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
   const { filters, conditions } = compileWhere(shown, asked.where, asked, { ...context, table: shown })
-  return [...filters.map((filter) => compileFilter(filter, slotOf)), ...conditions.map((condition) => compileCondition(condition, slotOf))]
+  return [...filters.map((filter) => compileFilter(filter, slotOf)), ...compileConditions(conditions, slotOf, () => null)]
 }
 
 function selectorOf(column: ColumnSchema): Selector {

@@ -198,6 +198,8 @@ class Collector {
   readonly conditions: CollectionCondition[] = []
   token: TokenRestriction | null = null
   readonly #restrictions: Restriction[] = []
+  /** The index of the first restriction of each column. */
+  readonly #firstOf = new Map<ColumnSchema, number>()
 
   restrictions(): readonly Restriction[] {
     return this.#restrictions
@@ -208,12 +210,11 @@ class Collector {
   }
 
   add(restriction: Restriction): void {
-    for (const [index, existing] of this.#restrictions.entries()) {
-      if (!existing.columns.some((column) => restriction.columns.includes(column))) continue
-      this.#restrictions[index] = merge(existing, restriction)
-      return
-    }
-    this.#restrictions.push(restriction)
+    let index = this.#restrictions.length
+    for (const column of restriction.columns) index = Math.min(index, this.#firstOf.get(column) ?? index)
+    const existing = this.#restrictions[index]
+    this.#restrictions[index] = existing === undefined ? restriction : merge(existing, restriction)
+    for (const column of restriction.columns) this.#firstOf.set(column, index)
   }
 
   addToken(token: TokenRestriction, table: TableSchema): void {
@@ -250,13 +251,11 @@ function keyRestrictions(
   table: TableSchema, partition: readonly Restriction[], conditions: readonly CollectionCondition[], filtering: boolean, hasIndex: boolean,
 ): readonly KeyRestriction[] | null {
   if (partition.length === 0) return null
-  const keys = table.partitionKey.map((column) => partition.find((restriction) => restriction.columns[0] === column))
+  const byColumn = new Map(partition.map((restriction) => [restriction.columns[0], restriction]))
+  const keys = table.partitionKey.map((column) => byColumn.get(column))
   const complete = keys.every((restriction) => restriction !== undefined && restriction.kind !== "slice")
   if (complete && !conditions.some((condition) => condition.column.kind === "partition_key")) return keys as KeyRestriction[]
   if (!filtering && !hasIndex) throw new InvalidRequestError(NEEDS_FILTERING)
-  if (partition.some((restriction) => restriction.kind === "in") && table.kind !== "virtual") {
-    throw new InvalidRequestError("IN restrictions are not supported when the query involves filtering")
-  }
   return null
 }
 

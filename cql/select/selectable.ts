@@ -36,6 +36,7 @@ export class SelectableCompiler {
   readonly aggregates: AggregateCall[] = []
   readonly terms: CompiledTerm[] = []
   needsCells = false
+  readonly #slots = new Map<ColumnSchema, number>()
   readonly #table: TableSchema
   readonly #context: TermContext
 
@@ -45,8 +46,9 @@ export class SelectableCompiler {
   }
 
   slotOf(column: ColumnSchema): number {
-    const slot = this.fetched.indexOf(column)
-    return slot >= 0 ? slot : this.fetched.push(column) - 1
+    const slot = this.#slots.get(column) ?? this.fetched.push(column) - 1
+    this.#slots.set(column, slot)
+    return slot
   }
 
   column(column: ColumnSchema): Expression {
@@ -260,8 +262,9 @@ export class SelectableCompiler {
       return expression ?? this.#termExpression(given[index] as Term, type, "[selection]")
     })
     const name = `${qualifiedName(found)}(${operands.map((operand) => operand.name).join(", ")})`
-    if (found.kind === "aggregate") return { ...this.#aggregate({ node, function: found, arguments: operands }), name }
-    return this.#call(found, operands, name)
+    const { shownType } = found
+    if (found.kind === "scalar") return { ...this.#call(found, operands, name), shownType }
+    return { ...this.#aggregate({ node, function: found, arguments: operands }), name, shownType }
   }
 
   #describe(argument: Selectable, compiled: Expression | null): FunctionArgument {

@@ -37,7 +37,8 @@ export function compileSelection(table: TableSchema, statement: SelectStatement,
   const outputs = statement.json ? [{ expression: jsonRow(named), name: "[json]" }] : named
   return {
     plain: operands.length === 0 ? plain : null,
-    columns: outputs.map(({ expression, name }) => columnReceiver(table, { name, type: statement.json ? nativeType("text") : expression.type })),
+    columns: outputs.map(({ expression: { type, shownType }, name }) =>
+      columnReceiver(table, { name, type: statement.json ? nativeType("text") : (shownType ?? type) })),
     operands: operands.map((operand) => compiler.compile(operand)),
     fetched: compiler.fetched,
     needsCells: compiler.needsCells,
@@ -56,14 +57,14 @@ function compileSelectors(statement: SelectStatement, compiler: SelectableCompil
 
 function plainColumns(table: TableSchema, statement: SelectStatement): readonly ColumnSchema[] | null {
   if (statement.selectors === null) return table.columns
-  const columns: ColumnSchema[] = []
+  const columns = new Set<ColumnSchema>()
   for (const { selectable } of statement.selectors) {
     if (selectable.kind !== "column") return null
     const column = columnNamed(table, selectable.name)
-    if (columns.includes(column)) return null
-    columns.push(column)
+    if (columns.has(column)) return null
+    columns.add(column)
   }
-  return columns
+  return [...columns]
 }
 
 const NO_TERMS: readonly Buffer[] = []

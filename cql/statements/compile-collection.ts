@@ -92,7 +92,9 @@ function compileVector(
       `Invalid vector literal for ${receiver.name} of type ${typeName(type)}; expected ${type.dimension} elements, but given ${term.elements.length}`,
     )
   }
-  const part = pseudoReceiver(receiver, `value(${receiver.name})`, type.element)
+  // A user type inside a vector is frozen, though its type does not say so.
+  const stored = type.element.kind === "udt" ? { ...type.element, frozen: true } : type.element
+  const part = pseudoReceiver(receiver, `value(${receiver.name})`, stored)
   const parts = term.elements.map((element) => {
     check(testAssignment(element, type.element, context), () => `Invalid vector literal for ${receiver.name}: value ${termText(element)} is not of type ${typeName(type.element)}`)
     return compile(element, part, context)
@@ -120,23 +122,28 @@ function compileMap(term: MapNode<Term>, receiver: ColumnSpecification, context:
 function compileUserType(term: UserTypeNode<Term>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledComposite {
   const type = receiver.type
   if (type.kind !== "udt") refuse("user type", receiver)
+  const known = new Set(type.fields.map(({ name }) => name))
   for (const { name } of term.fields) {
-    if (!type.fields.some((field) => field.name === name)) {
+    if (!known.has(name)) {
       throw new InvalidRequestError(`Unknown field '${name}' in value of user defined type ${type.name}`)
     }
   }
+  const lastByName = new Map(term.fields.map((field) => [field.name, field]))
   const parts = type.fields.map((field) => {
-    const given = term.fields.findLast(({ name }) => name === field.name)
+    const given = lastByName.get(field.name)
     if (given === undefined) return null
     check(testAssignment(given.value, field.type, context), () => `Invalid user type literal for ${receiver.name}: field ${field.name} is not of type ${typeName(field.type)}`)
     return compile(given.value, pseudoReceiver(receiver, `${receiver.name}.${field.name}`, field.type), context)
   })
   const given = parts.filter((part) => part !== null)
   return composite(receiver, given, (values) => {
-    const fields = parts.map((part) => {
+    const fields = parts.map((part, index) => {
       const value = part === null ? null : part.value(values)
-      // A field that the client leaves unset is null.
-      return value === UNSET ? null : value
+      if (value !== UNSET) return value
+      // The literal replaces a whole non-frozen value, so a field that the client leaves unset is null there.
+      if (!type.frozen) return null
+      const field = type.fields[index]?.name
+      throw new InvalidRequestError(`Invalid unset value for field '${field}' of user defined type ${type.name}`)
     })
     return packTuple(fields)
   })

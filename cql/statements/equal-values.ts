@@ -137,10 +137,8 @@ export function keyTooLong(total: number, lengths: Iterable<number>): InvalidReq
   return new InvalidRequestError(`Key length of ${sum > MAX_SIZE ? sum : total} is longer than maximum of ${MAX_SIZE}`)
 }
 
-/** `size`: of an encoded clustering, `columns` of its values. Each takes four bytes more in a row than Cassandra counts. */
+/** `size`: of an encoded clustering with `columns` values. As in Cassandra, their four-byte lengths do not count. */
 export function checkClusteringSize(size: number, columns: number): void {
-  if (size <= MAX_SIZE) return
   const values = size - 4 * columns
   if (values > MAX_SIZE) throw new InvalidRequestError(`Key length of ${values} is longer than maximum of ${MAX_SIZE}`)
-  throw new InvalidRequestError(`Key length of ${values} is longer than maximum of ${MAX_SIZE - 4 * columns} for ${columns} clustering column${columns === 1 ? "" : "s"}`)
 }

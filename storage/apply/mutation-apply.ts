@@ -1,6 +1,7 @@
 // A mutation's bytes on their way into memtables, read in place: the hot path of writes. The layout is data/mutation.ts's.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint16, readUint32 } from "../../data/bytes.ts"
+import { itemClusteringSize } from "../../data/clustering-size.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import { MUTATION_VERSION } from "../../data/mutation.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
@@ -51,7 +52,9 @@ function checkItems(bytes: Buffer, at: number, end: number): void {
   for (let left = readUint32(bytes, at); left > 0; left--) {
     if (item + ITEM_HEADER_BYTES > end) new ByteReader(bytes, item).fail("an item")
     const size = readUint32(bytes, item)
-    if (size > end - item || ITEM_HEADER_BYTES + readUint16(bytes, item + 6) > size) new ByteReader(bytes, item).fail("an item within its update")
+    if (size > end - item || ITEM_HEADER_BYTES + itemClusteringSize(bytes, item) > size) {
+      new ByteReader(bytes, item).fail("an item within its update")
+    }
     item += size
   }
   if (item !== end) new ByteReader(bytes, item).fail("the end of the update")

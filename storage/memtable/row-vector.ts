@@ -338,8 +338,9 @@ export class RowVector {
   #compareRow(row: number, clustering: Uint8Array, from: number, to: number): number {
     const bytes = this.#arena.buffers[slabOf(row)] as Buffer
     const at = byteOf(row) + ROW.byte
-    // The row format's clustering: u16 size at 6, bytes at 8; read here by hand, in the innermost loop of every search.
-    return this.#compare(bytes, at + 8, at + 8 + (((bytes[at + 6] as number) << 8) | (bytes[at + 7] as number)), clustering, from, to)
+    // The row format's clustering: u24 size at 5, bytes at 8; read here by hand, in the innermost loop of every search.
+    const size = ((bytes[at + 5] as number) << 16) | ((bytes[at + 6] as number) << 8) | (bytes[at + 7] as number)
+    return this.#compare(bytes, at + 8, at + 8 + size, clustering, from, to)
   }
 
   #ints(address: number): Int32Array {

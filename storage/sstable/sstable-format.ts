@@ -40,7 +40,7 @@
 //   8   i32  tokenHigh, u32 tokenLow
 //   16  u64  offset        of the stored block; in the summary: of the stored index block
 //   24  u32  storedSize    of it, with its header
-//   28  u16  clusteringSize, u16 0
+//   28  u16  clusteringSize, low half; u16 high half
 //   32  key, clustering
 //
 // The file is written under another name, synced, renamed, and its directory synced: under its own name it is whole.

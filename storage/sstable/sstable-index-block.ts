@@ -42,7 +42,7 @@ export class IndexBlock implements CachedBlock {
       const at = this.#at(entry)
       const isWhole = at === expected && at + INDEX_ENTRY_BYTES <= this.#offsets
       const size = isWhole ? readUint32(this.bytes, at) : 0
-      if (!isWhole || size !== INDEX_ENTRY_BYTES + readUint16(this.bytes, at + 6) + readUint16(this.bytes, at + 28)) {
+      if (!isWhole || size !== INDEX_ENTRY_BYTES + readUint16(this.bytes, at + 6) + clusteringSizeAt(this.bytes, at)) {
         throw new CorruptionError("expected an index entry", offset)
       }
       expected = at + size
@@ -139,10 +139,15 @@ export class IndexBlock implements CachedBlock {
     // A block that begins with a range tombstone lies before all rows.
     if (((this.bytes[at + 4] as number) & INDEX_FLAG.atRow) === 0) return true
     const from = at + INDEX_ENTRY_BYTES + readUint16(this.bytes, at + 6)
-    return compareToBound(this.bytes, from, from + readUint16(this.bytes, at + 28), prefix, side, table.compareClustering) < 0
+    const to = from + clusteringSizeAt(this.bytes, at)
+    return compareToBound(this.bytes, from, to, prefix, side, table.compareClustering) < 0
   }
 
   #at(entry: number): number {
     return this.start + readUint32(this.bytes, this.#offsets + OFFSET_BYTES * entry)
   }
+}
+
+function clusteringSizeAt(bytes: Uint8Array, entryAt: number): number {
+  return readUint16(bytes, entryAt + 28) + 0x10000 * readUint16(bytes, entryAt + 30)
 }

@@ -240,8 +240,8 @@ export class SSTableWriter {
     // The stored size is known when the block ends.
     this.#storedSizeAt = index.length
     index.uint32(0)
-    index.uint16(to - from)
-    index.uint16(0)
+    index.uint16((to - from) & 0xffff)
+    index.uint16((to - from) >>> 16)
     index.bytes(this.#key.view())
     if (row !== null) index.copy(row, from, to)
   }
