@@ -54,8 +54,10 @@ export async function built(cluster: SimulatedCluster, count: number): Promise<v
 
 /** Takes away entries of values that are gone; a second time there are none. Some of their tombstones go by compaction. */
 export async function sweep(cluster: SimulatedCluster, below: (bound: number) => number): Promise<void> {
-  for (const { store, metadata, process } of cluster.running) {
-    const sweeper = (): Promise<number> => new IndexSweeper({ store: () => store, metadata, clock: process.clock, log: (line) => assert(false, line), minGrowthBytes: 0 }).sweep()
+  for (const { store, metadata, process: { clock }, parts: { sizes } } of cluster.running) {
+    const sweeper = (): Promise<number> => new IndexSweeper({
+      store: () => store, metadata, clock, log: (line) => assert(false, line), minGrowthBytes: 0, sizes,
+    }).sweep()
     expect(await cluster.wait(sweeper())).toBeGreaterThan(0)
     expect(await cluster.wait(sweeper())).toBe(0)
     if (below(2) === 0) await cluster.wait(store.flush())

@@ -3,22 +3,45 @@ import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { testSchema } from "../../coordinator/testing.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { TurnCounts } from "./turn-counts.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 
-test("a sweep reads few rows in a turn when their collections are large, and deletes what is gone", async () => {
+async function start(sets: number, elements: number): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1) })
-  const elements = Array.from({ length: 400 }, (_, index) => index).join()
-  for (const statement of [
-    "CREATE TABLE ks.sets (k int PRIMARY KEY, s set<int>)", "CREATE INDEX ON ks.sets (s)", `INSERT INTO ks.sets (k, s) VALUES (1, {${elements}})`,
-    "UPDATE ks.sets SET s = s - {7, 399} WHERE k = 1",
-  ]) await cluster.wait(cluster.client(1).query(statement))
+  const list = Array.from({ length: elements }, (_, index) => index).join()
+  const writes = Array.from({ length: sets }, (_, c) => [
+    `INSERT INTO ks.sets (k, c, s) VALUES (1, ${c}, {${list}})`,
+    `UPDATE ks.sets SET s = s - {7, ${elements - 1}} WHERE k = 1 AND c = ${c}`,
+  ])
+  const schema = ["CREATE TABLE ks.sets (k int, c int, s set<int>, PRIMARY KEY (k, c))", "CREATE INDEX ON ks.sets (s)"]
+  for (const statement of [...schema, ...writes.flat()]) await cluster.wait(cluster.client(1).query(statement))
   await cluster.sleep(5000)
+  return cluster
+}
+
+function sweep(cluster: SimulatedCluster, sizes: InternalSizes = DEFAULT_SIZES): Promise<number> {
   const { store, metadata, process: { clock } } = cluster.node(1)
+  const options = { store: () => store, metadata, clock, log: expect.unreachable, minGrowthBytes: 0, sizes }
+  return cluster.wait(new IndexSweeper(options).sweep())
+}
+
+test("a sweep reads each large collection once, few in a turn, and deletes what is gone", async () => {
+  const cluster = await start(15, 400)
+  const { store, process: { clock } } = cluster.node(1)
   const read = store.read.bind(store)
   const reads = new TurnCounts(clock)
-  vi.spyOn(store, "read").mockImplementation((...words) => {
-    reads.count()
-    return read(...words)
+  vi.spyOn(store, "read").mockImplementation((command, sink) => {
+    if (command.table.name === "sets") reads.count()
+    return read(command, sink)
   })
-  expect(await cluster.wait(new IndexSweeper({ store: () => store, metadata, clock, log: expect.unreachable, minGrowthBytes: 0 }).sweep())).toBe(2)
+  expect(await sweep(cluster)).toBe(30)
+  expect(reads.total).toBe(15)
   expect(reads.most).toBeLessThanOrEqual(11)
+})
+
+test.each([1, 5000])("a sweep that collects %i bytes of entries at a time deletes the same", async (bytes) => {
+  const cluster = await start(3, 20)
+  expect(await sweep(cluster, { ...DEFAULT_SIZES, indexSweepBytes: bytes })).toBe(6)
+  expect(await sweep(cluster)).toBe(0)
+  const { rows } = await cluster.wait(cluster.client(1).query("SELECT c FROM ks.sets WHERE s CONTAINS 8"))
+  expect(rows).toHaveLength(3)
 })

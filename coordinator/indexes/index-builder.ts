@@ -5,19 +5,16 @@
 // 2. When the last is durable the metadata log says that this node has built the index. Until then reads do without it.
 //
 // What it does not do: resume. A build that a restart interrupted begins again; entries that are there already are equal.
-import { ByteReader } from "../../data/bytes.ts"
-import { type IndexEntry, indexEntries } from "../../data/index-terms.ts"
-import type { LocalStore, RowSink } from "../../data/local-store.ts"
+import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
-import { decodeRow } from "../../data/row-format.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { FULL_RANGE } from "../../data/token.ts"
-import type { Token } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { TurnBudget } from "../../runtime/turn-budget.ts"
 import { BuildWatch } from "../cluster/build-watch.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
 
 const ROWS_PER_STEP = 250
 /** Texts are taken apart, and one makes hundreds of entries. */
@@ -95,17 +92,20 @@ export class IndexBuilder {
     const begun = this.#find(id)
     if (begun === null) return false
     const store = this.#options.store()
-    const sink = new EntryCollector(begun)
+    const sink = new RowCollector()
     const cursor = store.cursor(begun.table.id, FULL_RANGE, null)
     const rowsPerStep = begun.index.sasi === null ? ROWS_PER_STEP : SASI_ROWS_PER_STEP
     let said = 0
+    let count = 0
     try {
       for (let isMore = true; isMore; ) {
         if (this.#stopped || this.#find(id) === null) return false
         isMore = await cursor.next(rowsPerStep, sink)
-        await this.#write(store, sink)
-        if (sink.rows - said >= ROWS_PER_REPORT) {
-          said = sink.rows
+        const rows = sink.take()
+        count += rows.length
+        await this.#write(store, begun, rows)
+        if (count - said >= ROWS_PER_REPORT) {
+          said = count
           log(`Index ${begun.table.keyspace}.${begun.index.name}: ${said} rows so far`)
         }
         if (isMore) await clock.sleep(PAUSE_MS)
@@ -114,57 +114,28 @@ export class IndexBuilder {
       cursor.close()
     }
     await new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve))
-    log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${sink.rows} rows`)
+    log(`Index ${begun.table.keyspace}.${begun.index.name} is built: ${count} rows`)
     return true
   }
 
-  async #write(store: LocalStore, sink: EntryCollector): Promise<void> {
-    const entries = sink.take()
+  async #write(store: LocalStore, { table, index }: IndexedTable, rows: readonly StoredRow[]): Promise<void> {
+    const budget = new TurnBudget(this.#options.clock, ENTRIES_PER_TURN)
     const writer = new MutationWriter()
-    for (const [count, { index, shardToken, shardKey, row }] of entries.entries()) {
-      if (count % ENTRIES_PER_TURN === ENTRIES_PER_TURN - 1) await this.#options.clock.sleep(0)
-      writer.out.reset()
-      writer.beginWithToken(shardKey, 0, shardKey.length, shardToken.high, shardToken.low)
-      writer.beginUpdate(index.table.id)
-      writer.row(row)
-      writer.endUpdate()
-      writer.end()
-      await store.apply(writer.out.view(), "stream", null)
+    for (const stored of rows) {
+      for (const entries of entriesOf(table, index, stored)) {
+        for (const { shardToken, shardKey, row } of entries) {
+          writer.out.reset()
+          writer.beginWithToken(shardKey, 0, shardKey.length, shardToken.high, shardToken.low)
+          writer.beginUpdate(index.table.id)
+          writer.row(row)
+          writer.endUpdate()
+          writer.end()
+          await store.apply(writer.out.view(), "stream", null)
+          await budget.spend(1, row.clustering.length)
+        }
+      }
     }
   }
-}
-
-/** Collects what rows add to the index: while a walk runs nothing may be written. */
-class EntryCollector implements RowSink {
-  rows = 0
-  readonly #of: IndexedTable
-  #entries: IndexEntry[] = []
-  #token: Token = { high: 0, low: 0 }
-  #key: Uint8Array = Buffer.alloc(0)
-
-  constructor(of: IndexedTable) {
-    this.#of = of
-  }
-
-  take(): IndexEntry[] {
-    const entries = this.#entries
-    this.#entries = []
-    return entries
-  }
-
-  partition(token: Token, key: Uint8Array): void {
-    this.#token = token
-    this.#key = Buffer.from(key)
-  }
-  rangeTombstone(): void {}
-  row(bytes: Uint8Array, from: number, to: number): boolean {
-    this.rows++
-    // Entries keep views of the row, whose bytes are valid during this call only.
-    const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    indexEntries(this.#of.table, this.#token, this.#key, row, (entry) => void this.#entries.push(entry), { index: this.#of.index })
-    return true
-  }
-  partitionEnd(): void {}
 }
 
 /** The tables that hold the entries of indexes. */

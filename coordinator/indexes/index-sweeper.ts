@@ -2,35 +2,38 @@
 // ever does not fill its index for ever.
 //
 // 1. Every SWEEP_MS each index that has grown enough since its last sweep is walked, some entries at a time.
+//    Entries are in the order of their terms, so those of one large collection lie apart. They are collected by row, up
+//    to `indexSweepBytes` or the end of a shard, and each row is then read once. It must be read after its entries: an
+//    entry that is newer than the row as it was read would look stale.
 // 2. The row that an entry names is read here. If it does not make this entry any more, the entry is deleted with its own
 //    timestamp. That is for good: what lost against a newer cell or a deletion never wins again, and a later write of the same
 //    value makes an entry with a later timestamp (data/index-terms.ts).
 // 3. Deletions are written as mutations of the index's hidden table; compactions drop them and what they delete.
 //
 // What it does not do: hurry. Queries are right with any number of such entries.
-import { ByteReader } from "../../data/bytes.ts"
 import { decodeEntry, formedEntry } from "../../data/index-table.ts"
-import { indexEntries } from "../../data/index-terms.ts"
-import type { LocalStore, RowSink } from "../../data/local-store.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
+import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
-import { NO_LIMIT } from "../../data/read-command.ts"
+import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Row } from "../../data/row.ts"
-import { decodeRow } from "../../data/row-format.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { FULL_RANGE } from "../../data/token.ts"
-import type { Token } from "../../data/topology.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
-import { Buffer } from "../../runtime/pure.ts"
+import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
+import { prefixSlice } from "./row-lookups.ts"
 
 const SWEEP_MS = 10 * 60_000
 /** An index is swept again when it has this many bytes more, and half as many again. */
 const MIN_GROWTH_BYTES = 4 << 20
 const ENTRIES_PER_STEP = 200
-/** To know whether a text still makes one of its hundred entries it is taken apart. */
-const SASI_ENTRIES_PER_STEP = 50
-/** So is a row with all elements of its collections: a step ends early when its rows have had so many. */
-const CELLS_PER_STEP = 4000
+/** The sweep pauses after so much work: an entry that is made or deleted counts 1, and so does a KiB that is read. */
+const WORK_PER_STEP = 2000
+const WORK_PER_READ = 10
+/** What a collected entry takes in memory, besides its bytes. */
+const ENTRY_OVERHEAD_BYTES = 500
 const PAUSE_MS = 5
 
 export interface IndexSweeperOptions {
@@ -40,12 +43,19 @@ export interface IndexSweeperOptions {
   readonly log: (line: string) => void
   /** For tests: sweeps whatever has grown at all. */
   readonly minGrowthBytes?: number
+  readonly sizes?: InternalSizes
 }
 
-interface FoundEntry {
-  readonly shardToken: Token
-  readonly shardKey: Buffer
-  readonly row: Row
+/** One sweep of one index. */
+interface Sweep {
+  readonly table: TableSchema
+  readonly index: IndexSchema
+  /** Entries that are still to be checked, by the row that they name. Those of a row are in the order of the index. */
+  readonly collected: Map<string, StoredRow[]>
+  collectedBytes: number
+  /** Since the last pause. */
+  work: number
+  deleted: number
 }
 
 export class IndexSweeper {
@@ -102,59 +112,96 @@ export class IndexSweeper {
   }
 
   async #sweepIndex(table: TableSchema, index: IndexSchema): Promise<number> {
-    const { clock, metadata } = this.#options
-    const store = this.#options.store()
-    const cursor = store.cursor(index.table.id, FULL_RANGE, null)
-    const sink = new EntryCollector()
-    const entriesPerStep = index.sasi === null ? ENTRIES_PER_STEP : SASI_ENTRIES_PER_STEP
-    let deleted = 0
-    let cells = 0
+    const { clock, sizes = DEFAULT_SIZES } = this.#options
+    const cursor = this.#options.store().cursor(index.table.id, FULL_RANGE, null)
+    const sink = new RowCollector()
+    const sweep: Sweep = { table, index, collected: new Map(), collectedBytes: 0, work: 0, deleted: 0 }
+    let shardKey: StoredRow["key"] | null = null
     try {
       for (let isMore = true; isMore; ) {
-        isMore = await cursor.next(entriesPerStep, sink)
+        isMore = await cursor.next(ENTRIES_PER_STEP, sink)
         for (const entry of sink.take()) {
-          if (cells >= CELLS_PER_STEP) {
-            cells = 0
-            await clock.sleep(PAUSE_MS)
-          }
-          // The table may be dropped or altered meanwhile.
-          if (this.#stopped || metadata.current().schema.tableById(index.table.id) === null) return deleted
-          if (entry.row.marker === null) continue
-          const rows = await this.#rowsOf(table, entry)
-          if (rows === null) continue
-          cells += rows.reduce((sum, row) => sum + row.cells.length, 0)
-          if (isMade(table, index, entry, rows)) continue
-          await this.#delete(index, entry)
-          deleted++
+          const isNewShard = shardKey !== null && !shardKey.equals(entry.key)
+          if (isNewShard || sweep.collectedBytes >= sizes.indexSweepBytes) await this.#checkCollected(sweep)
+          shardKey = entry.key
+          collect(sweep, entry)
         }
-        cells = 0
-        if (isMore) await clock.sleep(PAUSE_MS)
+        await (isMore ? clock.sleep(PAUSE_MS) : this.#checkCollected(sweep))
+        if (this.#isOver(sweep)) return sweep.deleted
       }
     } finally {
       cursor.close()
     }
     this.#swept.set(index.table.id, this.#bytes(index.table.id))
-    return deleted
+    return sweep.deleted
   }
 
-  /** Those that could make the entry. Null: it does not say which partition it is in. */
-  async #rowsOf(table: TableSchema, { row }: FoundEntry): Promise<Row[] | null> {
+  /**
+   * The index may be dropped meanwhile. After a TRUNCATE, deleting old entries would hide new ones with lower
+   * timestamps.
+   */
+  #isOver({ index: { table } }: Sweep): boolean {
+    const current = this.#options.metadata.current().schema.tableById(table.id)
+    return this.#stopped || current?.descriptor.truncationEpoch !== table.descriptor.truncationEpoch
+  }
+
+  async #checkCollected(sweep: Sweep): Promise<void> {
+    for (const entries of sweep.collected.values()) {
+      if (this.#isOver(sweep)) break
+      for (const entry of await this.#staleOf(sweep, entries)) {
+        if (this.#isOver(sweep)) break
+        await this.#delete(sweep.index, entry)
+        sweep.deleted++
+        await this.#spend(sweep, 1)
+      }
+    }
+    sweep.collected.clear()
+    sweep.collectedBytes = 0
+  }
+
+  /** Those that their row does not make any more. REQUIRES: entries of one row, in the order of the index. */
+  async #staleOf(sweep: Sweep, entries: readonly StoredRow[]): Promise<StoredRow[]> {
+    const { table, index } = sweep
+    const form = table.keyForms.clustering
+    const clusterings = entries.map(({ row }) => (form === null ? row.clustering : formedEntry(row.clustering, form)))
+    const isMade = new Uint8Array(entries.length)
+    for (const stored of await this.#rowsOf(table, entries[0] as StoredRow)) {
+      await this.#spend(sweep, stored.bytes >>> ROW_BYTES_SHIFT)
+      for (const made of entriesOf(table, index, stored)) {
+        for (const { row } of made) {
+          const at = indexOf(clusterings, row.clustering, index.table)
+          if (at >= 0) isMade[at] = 1
+        }
+        await this.#spend(sweep, made.length)
+      }
+    }
+    await this.#spend(sweep, WORK_PER_READ)
+    return entries.filter((_, at) => isMade[at] === 0)
+  }
+
+  async #spend(sweep: Sweep, work: number): Promise<void> {
+    sweep.work += work
+    if (sweep.work < WORK_PER_STEP) return
+    sweep.work = 0
+    await this.#options.clock.sleep(PAUSE_MS)
+  }
+
+  /** Those that could make the entry. */
+  async #rowsOf(table: TableSchema, { row }: StoredRow): Promise<StoredRow[]> {
     const { token, key, clustering } = decodeEntry(row.clustering)
-    if (key.length === 0) return null
-    const rows: Row[] = []
-    await this.#options.store().read(
-      {
-        table, nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6), target: { kind: "partition", token, key }, reversed: false, perPartitionLimit: NO_LIMIT, after: null,
-        slices: clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }],
-        // Of entries that name any row of a partition the first live one decides.
-        limit: clustering.length === 0 ? 1 : NO_LIMIT,
-      },
-      new RowCollector((merged) => void rows.push(merged)),
-    )
-    return rows
+    const sink = new RowCollector()
+    const command: ReadCommand = {
+      table, nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6), target: { kind: "partition", token, key },
+      reversed: false, perPartitionLimit: NO_LIMIT, after: null,
+      slices: clustering.length === 0 ? null : [prefixSlice(clustering)],
+      // Of entries that name any row of a partition the first live one decides.
+      limit: clustering.length === 0 ? 1 : NO_LIMIT,
+    }
+    await this.#options.store().read(command, sink)
+    return sink.take()
   }
 
-  async #delete(index: IndexSchema, { shardToken, shardKey, row }: FoundEntry): Promise<void> {
+  async #delete(index: IndexSchema, { token: shardToken, key: shardKey, row }: StoredRow): Promise<void> {
     const { timestampHigh, timestampLow } = row.marker as NonNullable<Row["marker"]>
     const localDeletionTime = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const writer = new MutationWriter(256)
@@ -167,51 +214,27 @@ export class IndexSweeper {
   }
 }
 
-function isMade(table: TableSchema, index: IndexSchema, { row }: FoundEntry, rows: readonly Row[]): boolean {
-  const { token, key } = decodeEntry(row.clustering)
-  let found = false
-  const form = table.keyForms.clustering
-  const entry = form === null ? row.clustering : formedEntry(row.clustering, form)
-  // Values that are equal may have other bytes: 1.5 and 1.50.
-  const isSame = (made: Row): boolean => index.table.compareClustering(made.clustering, 0, made.clustering.length, entry, 0, entry.length) === 0
-  for (const one of rows) indexEntries(table, token, key, one, (made) => void (found ||= isSame(made.row)), { index })
-  return found
+function collect(sweep: Sweep, entry: StoredRow): void {
+  if (entry.row.marker === null) return
+  const { key, clustering } = decodeEntry(entry.row.clustering)
+  // The entry does not say which partition it is in.
+  if (key.length === 0) return
+  const name = `${key.length} ${key.toString("latin1")}${clustering.toString("latin1")}`
+  const entries = sweep.collected.get(name)
+  if (entries === undefined) sweep.collected.set(name, [entry])
+  else entries.push(entry)
+  sweep.collectedBytes += ENTRY_OVERHEAD_BYTES + entry.bytes + name.length
 }
 
-class EntryCollector implements RowSink {
-  #entries: FoundEntry[] = []
-  #token: Token = { high: 0, low: 0 }
-  #key = Buffer.alloc(0)
-
-  take(): FoundEntry[] {
-    const entries = this.#entries
-    this.#entries = []
-    return entries
+/** A binary search by value, since values that are equal may have other bytes: 1.5 and 1.50. -1: not found. */
+function indexOf(sorted: readonly Uint8Array[], wanted: Uint8Array, { compareClustering }: TableSchema): number {
+  for (let low = 0, high = sorted.length; low < high; ) {
+    const middle = (low + high) >>> 1
+    const one = sorted[middle] as Uint8Array
+    const order = compareClustering(one, 0, one.length, wanted, 0, wanted.length)
+    if (order === 0) return middle
+    if (order < 0) low = middle + 1
+    else high = middle
   }
-
-  partition(token: Token, key: Uint8Array): void {
-    this.#token = token
-    this.#key = Buffer.from(key)
-  }
-  rangeTombstone(): void {}
-  row(bytes: Uint8Array, from: number, to: number): boolean {
-    this.#entries.push({ shardToken: this.#token, shardKey: this.#key, row: decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))) })
-    return true
-  }
-  partitionEnd(): void {}
-}
-
-class RowCollector implements RowSink {
-  readonly #add: (row: Row) => void
-
-  constructor(add: (row: Row) => void) {
-    this.#add = add
-  }
-  partition(): void {}
-  rangeTombstone(): void {}
-  row(bytes: Uint8Array, from: number, to: number): boolean {
-    this.#add(decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))))
-    return true
-  }
-  partitionEnd(): void {}
+  return -1
 }

@@ -1,0 +1,54 @@
+// The entries that a stored row makes in an index, for builds and sweeps.
+import { ByteReader } from "../../data/bytes.ts"
+import { type IndexEntry, indexEntries } from "../../data/index-terms.ts"
+import type { RowSink } from "../../data/local-store.ts"
+import type { Row } from "../../data/row.ts"
+import { decodeRow } from "../../data/row-format.ts"
+import type { IndexSchema, TableSchema } from "../../data/schema.ts"
+import type { Token } from "../../data/topology.ts"
+import { Buffer } from "../../runtime/pure.ts"
+
+const CELLS_PER_PART = 1000
+
+export interface StoredRow {
+  readonly token: Token
+  readonly key: Buffer
+  readonly row: Row
+  readonly bytes: number
+}
+
+/** Copies the rows of a read: nothing may be written while it runs. */
+export class RowCollector implements RowSink {
+  #rows: StoredRow[] = []
+  #token: Token = { high: 0, low: 0 }
+  #key: Buffer = Buffer.alloc(0)
+
+  take(): StoredRow[] {
+    const rows = this.#rows
+    this.#rows = []
+    return rows
+  }
+
+  partition(token: Token, key: Uint8Array): void {
+    this.#token = token
+    this.#key = Buffer.from(key)
+  }
+  rangeTombstone(): void {}
+  row(bytes: Uint8Array, from: number, to: number): boolean {
+    const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
+    this.#rows.push({ token: this.#token, key: this.#key, row, bytes: to - from })
+    return true
+  }
+  partitionEnd(): void {}
+}
+
+/** In parts, so that the caller can yield within a large collection. An entry may be in several parts. */
+export function* entriesOf(table: TableSchema, index: IndexSchema, stored: StoredRow): Generator<IndexEntry[], void> {
+  const { token, key, row } = stored
+  for (let from = 0; from === 0 || from < row.cells.length; from += CELLS_PER_PART) {
+    const entries: IndexEntry[] = []
+    const part = { ...row, cells: row.cells.slice(from, from + CELLS_PER_PART) }
+    indexEntries(table, token, key, part, (entry) => void entries.push(entry), { index })
+    yield entries
+  }
+}
