@@ -452,8 +452,11 @@ function recordCompaction(store: LocalStore, record: CompactionRecord, nowMicros
 }
 
 /** What statements ask of the outside world. QuickJS is loaded when the first function of a user's is called. */
-function functionContext({ ports: { clock, random }, config: { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } }: Base): FunctionContext {
+function functionContext({ ports: { clock, random }, config, sizes }: Base): FunctionContext {
+  const { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } = config
   const nowMicros = (): number => clock.nowMicros()
-  const context = { nowMicros, hasColumnMasks, hasViewExtensions, randomBytes: (count: number) => random.bytes(count) }
+  const context = {
+    nowMicros, hasColumnMasks, hasViewExtensions, sizes, randomBytes: (count: number) => random.bytes(count),
+  }
   return userDefinedFunctions === null ? context : { ...context, scripts: new ScriptSandbox({ load: loadQuickJs, loadJavaParser, nowMicros, atTurnEnd: (fn) => clock.atTurnEnd(fn), limits: userDefinedFunctions }) }
 }

@@ -18,6 +18,7 @@ import type { LinkConditions } from "../runtime/simulated/simulated-network.ts"
 import { SimulatedRandom } from "../runtime/simulated/simulated-random.ts"
 import { Stalls } from "../runtime/simulated/stalls.ts"
 import { type ClusterOptions, SimulatedCluster } from "./cluster.ts"
+import { type SizesMode, drawSizes } from "./shrunken-sizes.ts"
 
 export interface Knobs {
   readonly nodes: number
@@ -46,6 +47,8 @@ export interface Knobs {
   readonly unansweredBytes: number
   /** Replicas are repaired by themselves so often; 0: as usual, which no run is long enough for. */
   readonly repairEverySeconds: number
+  /** Of internal pages, chunks and batches: see shrunken-sizes.ts. */
+  readonly sizes: SizesMode
 }
 
 /** For tests that ask for answers, not for what faults do: every request is answered in time. */
@@ -55,7 +58,7 @@ export const PATIENT: Partial<Knobs> = { lostPerMille: 0, linkDelayMs: 0.5, disk
 export const CALM_KNOBS: Knobs = {
   nodes: 3, dataCenters: 1, racks: 1, copies: 3, sync: "periodic", segmentBytes: 256 << 10, skewMs: 0, linkDelayMs: 0.5,
   lostPerMille: 0, twicePerMille: 0, diskStallMs: 0, linkStallMs: 0, stallEveryMs: 10_000, unansweredBytes: 32 << 20,
-  repairEverySeconds: 0,
+  repairEverySeconds: 0, sizes: "production",
 }
 
 /** Knobs that are whole numbers: the least and the greatest. */
@@ -81,6 +84,7 @@ const CHOICES: { readonly [Name in keyof Knobs]: readonly Knobs[Name][] } = {
   stallEveryMs: [2000, 10_000, 30_000],
   unansweredBytes: [32 << 20, 32 << 20, 32 << 20, 12_000],
   repairEverySeconds: [0, 0, 0, 1, 10],
+  sizes: ["production", "mixed", "mixed", "small"],
 }
 
 export class Environment {
@@ -125,7 +129,7 @@ export class Environment {
   clusterOptions(options: Omit<ClusterOptions, "seed" | "nodes">): ClusterOptions {
     const { knobs } = this
     return {
-      ...options, seed: this.seed, nodes: knobs.nodes,
+      sizes: drawSizes(this.seed, knobs.sizes), ...options, seed: this.seed, nodes: knobs.nodes,
       simulation: { maxSkewMs: knobs.skewMs, ...options.simulation },
       storeOptions: { commitlogSync: knobs.sync, commitlogSegmentBytes: knobs.segmentBytes, ...options.storeOptions },
       configure: (node) => {

@@ -10,6 +10,7 @@ import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import { figuresCommand } from "../../cql/select/select-figures.ts"
 import { prefixOf } from "../../cql/select/select-groups.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -80,6 +81,8 @@ export class GroupHistory {
     }
     const cluster = await environment.start({
       simulation: { bodies: { flush, compact } }, configure: () => ({ hasViewExtensions: true, figureSizes }),
+      // A recount must see the whole view at one point in time.
+      storeOptions: { rowsPerShare: DEFAULT_SIZES.rowsPerShare },
     })
     const history = new GroupHistory(cluster, environment, random)
     await history.#rows(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)

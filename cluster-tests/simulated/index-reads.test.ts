@@ -9,6 +9,7 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { built, everyPage, refuseScans, restartOne, sweep, writeToTwo } from "./index-cluster.ts"
 import { forSeeds } from "./seeds.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 
 const COLUMNS = "(k int, c int, s int STATIC, v int, w text, l set<int>, m map<int, int>, PRIMARY KEY (k, c))"
 const INDEXES = ["v", "w", "s", "c", "l", "entries(m)", "keys(m)"]
@@ -19,7 +20,10 @@ const QUERIES = [
 const FILE = "cluster-tests/simulated/index-reads.test.ts"
 
 forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    sizes: drawSizes(seed, "mixed"),
+  })
   const random = cluster.simulation.random.child("statements")
   const below = (bound: number): number => random.below(bound)
   const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> => everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))
@@ -53,7 +57,10 @@ forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (se
 })
 
 forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 5, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed, nodes: 5, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    sizes: drawSizes(seed, "mixed"),
+  })
   const random = cluster.simulation.random.child("statements")
   const below = (bound: number): number => random.below(bound)
   const query = (text: string, consistency: Consistency): Promise<string[]> => everyPage(cluster, 1 + below(5), text, consistency, below(3) === 0 ? 0 : 1 + below(20))

@@ -8,6 +8,8 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { everyPage, restartOne } from "./index-cluster.ts"
 import { forSeeds } from "./seeds.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const FILE = "cluster-tests/simulated/nearest-reads.test.ts"
 const DIMENSION = 3
@@ -98,7 +100,11 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
 })
 
 forSeeds("several nodes name the nearest rows, also when their replicas differ, and nobody reads the table", FILE, 2, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    // A SELECT scans on if one command brings as many rows as it may, which the nearest rows never do in production.
+    sizes: { ...drawSizes(seed, "mixed"), selectCommandRows: DEFAULT_SIZES.selectCommandRows },
+  })
   const random = cluster.simulation.random.child("statements")
   const point = (): Vector => Array.from({ length: DIMENSION }, () => random.below(2001) - 1000)
   const query = (text: string): Promise<string[]> => everyPage(cluster, 1 + random.below(3), text, CONSISTENCY.quorum, 0)

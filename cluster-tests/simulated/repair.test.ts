@@ -211,6 +211,12 @@ async function expectViewRight({ cluster }: Town): Promise<void> {
   for (const { node } of cluster.running) expect(await rowsOf(node, "by_a"), `law 3: through node ${node}`).toEqual(await rowsOf(node, "t"))
 }
 
+async function allContents(town: Town, cluster: SimulatedCluster): Promise<Awaited<ReturnType<Town["contents"]>>[]> {
+  const contents = []
+  for (const name of TABLES) contents.push(await town.contents(cluster.table("ks", name)))
+  return contents
+}
+
 /** However little there is. Their digests are compared with those that the others make by a walk. */
 const evenNodesHashInJobs: NonNullable<ClusterOptions["ports"]> = (ports, { node }) => {
   return node % 2 === 1 ? ports : { ...ports, openStore: (parts) => ports.openStore({ ...parts, options: { ...parts.options, digestJobFromBytes: 0 } }) }
@@ -231,7 +237,7 @@ forSeeds("replicas are repaired", "cluster-tests/simulated/repair.test.ts", 3, a
   await town.repairAmongFaults()
   await environment.settle(cluster, 10_000)
 
-  const before = await Promise.all(TABLES.map((name) => town.contents(cluster.table("ks", name))))
+  const before = await allContents(town, cluster)
   const mutations = await town.repair()
   for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
   await expectViewRight(town)
@@ -267,7 +273,7 @@ forSeeds("replicas repair themselves", "cluster-tests/simulated/repair.test.ts",
   for (const node of environment.nodes) await town.forgetHints(node)
   // What is in hints alone comes now.
   await environment.settle(cluster, 20_000)
-  const before = await Promise.all(TABLES.map((name) => town.contents(cluster.table("ks", name))))
+  const before = await allContents(town, cluster)
   // Not before the others have all that the node has: its view would speak of rows that nobody knows.
   for (const isLost of [false, true]) {
     if (isLost) await town.loseTable(1)

@@ -9,6 +9,7 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { built, everyPage, refuseScans, restartOne, sweep, writeToTwo } from "./index-cluster.ts"
 import { forSeeds } from "./seeds.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 
 const FILE = "cluster-tests/simulated/sasi-reads.test.ts"
 const COLUMNS = "(k int, c text, s text STATIC, a text, b text, d text, n int, PRIMARY KEY (k, c))"
@@ -88,7 +89,10 @@ function rowOf(line: string): Row {
 }
 
 forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    sizes: drawSizes(seed, "mixed"),
+  })
   const random = cluster.simulation.random.child("statements")
   const below: Below = (bound) => random.below(bound)
   const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> => everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))

@@ -13,6 +13,7 @@ import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
 import { MemoryStore } from "../../simulation/memory-store.ts"
 import { forSeeds } from "./seeds.ts"
 import { RowTexts, clusteringOf, deletePartition, deleteRange, deleteRow, insert, insertStatic, testSchema } from "../../coordinator/testing.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 
 const NOW_SECONDS = 1000
 const KEYS = ["a", "b", "c", "d"]
@@ -78,7 +79,10 @@ async function read(store: MemoryStore, command: ReadCommand): Promise<string[]>
 }
 
 forSeeds("limits over replicas that differ", "cluster-tests/simulated/short-reads.test.ts", 4, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory: true })
+  const cluster = await SimulatedCluster.start({
+    seed, nodes: 3, schema: testSchema(3), inMemory: true,
+    sizes: drawSizes(seed, "mixed"),
+  })
   const random = cluster.simulation.random.child("short reads")
   const table = cluster.table("ks", "t")
   const reference = new MemoryStore({ obligation: () => undefined }, [table])

@@ -128,7 +128,7 @@ export class ViewHistory {
     const base = cluster.table("k", "base")
     const repaired = await readBase(cluster, this.#running()[0] as number, base, this.#nowSeconds(), CONSISTENCY.all)
     await this.#drained()
-    this.#expectEqualReplicas(base)
+    await this.#expectEqualReplicas(base)
     for (const node of this.#nodes) await this.#expectViews(node, base, repaired)
   }
 
@@ -146,17 +146,18 @@ export class ViewHistory {
   }
 
   /** The base's replicas of each partition hold the same bytes; bounds of range tombstones may have other forms. */
-  #expectEqualReplicas(base: TableSchema): void {
+  async #expectEqualReplicas(base: TableSchema): Promise<void> {
     for (const partition of KEYS[this.#options.keyType].p) {
       const key = bytesOf(partition)
       const token = tokenOf(key)
       const { read } = this.cluster.node(1).metadata.current().placement("k", token.high, token.low)
-      const contents = read.map((node) => {
+      const command = { ...wholeTable(base), target: { kind: "partition", token, key } } as const
+      const contents = await this.cluster.wait(Promise.all(read.map(async (node) => {
         const writer = new ResponseWriter()
-        expect(this.cluster.node(node).store.read({ ...wholeTable(base), target: { kind: "partition", token, key } }, writer)).toBeUndefined()
+        await this.cluster.node(node).store.read(command, writer)
         const bytes = writer.out.take()
         return (base.keyForms.clustering === null ? bytes : digestResponse(bytes, base)).toString("hex")
-      })
+      })))
       for (const other of contents) expect(other, `the replicas of ${partition}`).toBe(contents[0])
     }
   }

@@ -2,6 +2,7 @@
 // compared with the base, as a reader at ONE may meet it.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ViewDefinition } from "../../data/testdata/view-tables.ts"
 import { CELL_KIND, type Row } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -21,6 +22,7 @@ import { TurnCounts } from "./turn-counts.ts"
 import { SHAPES, namedViews, schemaOf } from "./view-history.ts"
 import { RowCollector, readBase, recompute, showEntries } from "./view-oracle.ts"
 import { NOTHING_FOUND, scrub } from "./view-session.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 
 const BY_A: ViewDefinition = { keys: ["a"], select: ["b"] }
 const NODES = [1, 2, 3]
@@ -28,7 +30,11 @@ const LATER_SECONDS = [0, 5, 30, 1000]
 const STAMP = 1000
 
 function start(seed: number, shapes: readonly ViewDefinition[], replicationFactor = 3): Promise<SimulatedCluster> {
-  return SimulatedCluster.start({ seed, nodes: 3, schema: schemaOf(namedViews(shapes), replicationFactor), simulation: { bodies: { flush, compact } } })
+  return SimulatedCluster.start({
+    seed, nodes: 3, schema: schemaOf(namedViews(shapes), replicationFactor), simulation: { bodies: { flush, compact } },
+    // `shownBy` reads a view in one turn.
+    sizes: { ...drawSizes(seed, "mixed"), rowsPerShare: DEFAULT_SIZES.rowsPerShare },
+  })
 }
 
 async function write(cluster: SimulatedCluster, statement: string): Promise<void> {

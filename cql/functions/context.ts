@@ -1,4 +1,5 @@
 import type { ScriptHost } from "../scripts/script-host.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 
 /** What functions need of the outside world: given by whoever compiles statements, so that a run can be repeated from its seed. */
 export interface FunctionContext {
@@ -11,4 +12,6 @@ export interface FunctionContext {
   readonly hasViewExtensions?: boolean
   /** Runs the bodies of user-defined functions. Absent: they are disabled. */
   readonly scripts?: ScriptHost
+  /** How many rows a SELECT reads at once. Absent: DEFAULT_SIZES. */
+  readonly sizes?: InternalSizes
 }

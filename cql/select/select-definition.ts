@@ -1,5 +1,6 @@
 // What a SELECT is once it is compiled: plain data that its runs share.
 import type { Buffer } from "../../runtime/pure.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import type { ResultMetadata } from "../metadata.ts"
 import type { EqualValues } from "../statements/equal-values.ts"
@@ -60,4 +61,5 @@ export interface SelectDefinition {
   readonly warnings: readonly string[]
   /** Null: rows take no time worth counting. */
   readonly slowRows: SlowRows | null
+  readonly sizes: InternalSizes
 }

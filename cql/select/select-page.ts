@@ -183,6 +183,11 @@ export class Page {
     return this.#count
   }
 
+  /** What the page keeps allocated between two requests. */
+  get keptBytes(): number {
+    return this.#out.buffer.length
+  }
+
   /** Valid until the next `start`. */
   rows(): Buffer {
     return this.#out.view()

@@ -12,6 +12,7 @@ import { JoinedSelect } from "../views/join-read.ts"
 
 /** Runs kept for the next request; more than this are in flight only at the same time. */
 const POOL_SIZE = 256
+const POOL_BYTES = 4 << 20
 
 export class SelectPlan implements ReadPlan {
   readonly kind = "read"
@@ -25,6 +26,7 @@ export class SelectPlan implements ReadPlan {
   checkedAgainst: TableSchema | undefined = undefined
   readonly #variables: BindVariables
   readonly #pool: SelectRun[] = []
+  #pooledBytes = 0
 
   constructor(definition: SelectDefinition, variables: BindVariables, rewriting?: Rewriting) {
     this.rewriting = rewriting
@@ -38,8 +40,10 @@ export class SelectPlan implements ReadPlan {
 
   bind(options: QueryOptions, nowSeconds: number): Select {
     const values = orderValues(options.values, this.#variables.specifications())
+    const pooled = this.#pool.pop()
+    this.#pooledBytes -= pooled?.keptBytes ?? 0
     const run =
-      this.#pool.pop() ??
+      pooled ??
       new SelectRun(this.definition, (finished) => this.#release(finished), this.#variables.userFunctions[0])
     run.start(values, options, nowSeconds)
     const { join } = this.definition
@@ -47,6 +51,8 @@ export class SelectPlan implements ReadPlan {
   }
 
   #release(run: SelectRun): void {
-    if (this.#pool.length < POOL_SIZE) this.#pool.push(run)
+    if (this.#pool.length >= POOL_SIZE || this.#pooledBytes + run.keptBytes > POOL_BYTES) return
+    this.#pool.push(run)
+    this.#pooledBytes += run.keptBytes
   }
 }

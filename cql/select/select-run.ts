@@ -30,9 +30,6 @@ import { boundLimit } from "./select-limit.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import type { FiguresSink, GroupFigures } from "./view-aggregates.ts"
 
-/** Rows of one command when the page does not say how many: bounds what a replica sends at once. */
-const ROWS_PER_COMMAND = 10_000
-
 /** As the limit of a paging state: everything has been read. */
 const NOTHING_LEFT = 0
 
@@ -64,6 +61,7 @@ export class SelectRun implements Select, FiguresSink {
   #command: ReadCommand | null = null
   /** Live rows of the current command, as a replica counts them. */
   #counted = 0
+  #largestRowBytes = 0
   #resuming: PagingState | null = null
 
   // The partition at hand.
@@ -91,6 +89,11 @@ export class SelectRun implements Select, FiguresSink {
     this.#release = release
     this.#page = new Page(definition)
     this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows, called)
+  }
+
+  /** What an idle run keeps from being freed: its last answer, and the largest row that it read. */
+  get keptBytes(): number {
+    return this.#page.keptBytes + this.#largestRowBytes
   }
 
   start(values: BoundValues, options: QueryOptions, nowSeconds: number): void {
@@ -185,7 +188,7 @@ export class SelectRun implements Select, FiguresSink {
       return null
     }
     this.#pace?.checkDeadline()
-    const { table, reversed } = this.#definition
+    const { table, reversed, sizes: { selectCommandRows: maxRows } } = this.#definition
     const after = this.#hasPosition ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() } : null
     const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
     if (group !== null) {
@@ -198,7 +201,7 @@ export class SelectRun implements Select, FiguresSink {
       nowSeconds: this.#nowSeconds,
       target: target.kind === "key" ? { kind: "partition", token: tokenOf(target.key), key: target.key } : { kind: "range", range: target.range },
       slices: this.#slices,
-      limit: Math.min(this.#page.wanted, ROWS_PER_COMMAND, this.#pace?.rows ?? ROWS_PER_COMMAND, this.#figures?.rows ?? NO_LIMIT),
+      limit: Math.min(this.#page.wanted, maxRows, this.#pace?.rows ?? NO_LIMIT, this.#figures?.rows ?? NO_LIMIT),
       perPartitionLimit: this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT,
       index: this.#index,
       // Of a part of the table others may be the nearest.
@@ -259,6 +262,7 @@ export class SelectRun implements Select, FiguresSink {
   row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (this.#stopped) return false
     this.#pace?.row()
+    if (to - from > this.#largestRowBytes) this.#largestRowBytes = to - from
     const bytes = Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength)
     if ((itemFlags(bytes, from) & FLAG.static) !== 0) {
       this.#staticLive = live

@@ -1,6 +1,7 @@
 // Compiles SELECT: looks the table up, compiles the clauses in Cassandra's order (so that the first of several mistakes
 // is the one Cassandra names), and puts the plan together.
 import { maxOf } from "../../data/arrays.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -82,6 +83,7 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
       showsStaticOnly: !where.restrictsClustering && !where.restrictsRegulars && !where.filters.some((filter) => indexesFor(table, filter).some(({ sasi }) => sasi !== null)),
       warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where) : [],
       slowRows: slowRows(table, where, context),
+      sizes: context.functions.sizes ?? DEFAULT_SIZES,
     },
     context.variables,
   )

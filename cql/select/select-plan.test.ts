@@ -1,0 +1,22 @@
+import { expect, test } from "vitest"
+import type { Select } from "../plan.ts"
+import { NOW_SECONDS, SelectSandbox } from "./select-sandbox.ts"
+
+const RUNS = 20
+
+/** How many of the runs that were under way at once are used again. */
+function reusedRuns(query: string, valueBytes: number): number {
+  const sandbox = new SelectSandbox()
+  sandbox.run("CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
+  sandbox.put("t", { k: 1, v: "x".repeat(valueBytes) })
+  const { plan, variables } = sandbox.compile(query)
+  const start = (): Select[] => Array.from({ length: RUNS }, () => plan.bind(sandbox.options(variables, []), NOW_SECONDS))
+  const first = start()
+  for (const run of first) sandbox.finish(run)
+  return start().filter((run) => first.includes(run)).length
+}
+
+test.each(["SELECT v FROM ks.t", "SELECT count(v) FROM ks.t"])("idle runs of %s are bounded in bytes", (query) => {
+  expect(reusedRuns(query, 100)).toBe(RUNS)
+  expect(reusedRuns(query, 1 << 20)).toBeLessThanOrEqual(4)
+})
