@@ -286,6 +286,12 @@ export class SelectRun implements Select, FiguresSink {
 
   partitionEnd(): void {
     if (this.#stopped || !this.#staticLive || this.#partitionRows > 0) return
+    // The command before ended at the partition's last row. The position stays there, as if that command had found the
+    // end.
+    if (this.#insideResumed && this.#command?.target.kind === "partition") {
+      this.#counted = 0
+      return
+    }
     if (!this.#insideResumed && this.#definition.showsStaticOnly && !this.#page.staticOnly()) {
       this.#stopped = true
       return
