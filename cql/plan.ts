@@ -168,6 +168,8 @@ export interface SchemaOutcome {
   readonly next: SchemaDescriptor
   readonly event: SchemaEvent | null
   readonly warnings: readonly string[]
+  /** What in `next` requires FEATURE_LEVEL.viewRules of every node, as the subject of the refusal. Absent: nothing. */
+  readonly needsUpgradeFor?: string
 }
 
 /** What keyspace statements look at in the cluster: nodes that own tokens, and their racks, by data centre. */

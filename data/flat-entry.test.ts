@@ -13,11 +13,13 @@ import { mergeRows } from "./reconcile.ts"
 import { resolveTable } from "./resolve-schema.ts"
 import { CELL_KIND, type Cell, type Row } from "./row.ts"
 import { decodeClustering, decodeRow, encodeClustering, rowBytes } from "./row-format.ts"
-import type { TableSchema } from "./schema.ts"
+import type { TableDescriptor, TableSchema } from "./schema.ts"
 import { BASE, BASE_DESCRIPTOR, BASE_ID, type ViewDefinition, makeView } from "./testdata/view-tables.ts"
 import { tokenOf } from "./token.ts"
+import { nativeType } from "./types/type-name.ts"
 import { keysToNotify, projectEntry } from "./view-entry.ts"
 
+const VARINT = nativeType("varint")
 const P = Buffer.from("p1")
 const CLUSTERING = encodeClustering([Buffer.from("q1")])
 const COLUMNS = [BASE_ID.a, BASE_ID.b, BASE_ID.c, BASE_ID.u]
@@ -199,6 +201,31 @@ describe("entries of usual rows", () => {
         expect(flatly(BASE, view, P, existing, incoming)).toEqual(plainly(BASE, view, P, existing, incoming, merged))
       }),
       { numRuns: 1500 },
+    )
+  })
+
+  test("are the same bytes when the new key column names partitions by value", () => {
+    const typed = ({ columns, ...table }: TableDescriptor): TableDescriptor => ({
+      ...table, columns: columns.map((each) => (each.name.endsWith("a") ? { ...each, type: VARINT } : each)),
+    })
+    const base = resolveTable(typed(BASE_DESCRIPTOR))
+    const { descriptor } = makeView({ keys: ["a"], select: ["b"] })
+    const equalForms = { joined: [0], apart: [] }
+    const view = resolveTable(typed({ ...descriptor, view: { ...descriptor.view!, equalForms } }))
+    const withValue = (each: Row, hex: string): Row => ({
+      ...each, cells: each.cells.map((one) => (one.value === null ? one : { ...one, value: Buffer.from(hex, "hex") })),
+    })
+    const padded = fc.tuple(row, fc.constantFrom("01", "0001", "000001", "02", "0002", ""))
+      .map(([each, hex]) => withValue(each, hex))
+    const rowsOf = (entries: Entry[]): unknown => entries.map(({ key, row: bytes }) => [key[0], bytes])
+    fc.assert(
+      fc.property(fc.option(padded), padded, (first, incoming) => {
+        const existing = first === null ? null : mergeRows([first], null)
+        const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null) as Row
+        expect(rowsOf(flatly(base, view, P, existing, incoming)))
+          .toEqual(rowsOf(plainly(base, view, P, existing, incoming, merged)))
+      }),
+      { numRuns: 500 },
     )
   })
 

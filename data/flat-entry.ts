@@ -1,8 +1,8 @@
 // View entries of usual rows on usual views, without an object per cell: what keysToNotify and projectEntry of view-entry.ts
 // do, on FlatRows. The rules are explained there; a property test holds the two to the same bytes.
 //
-// Usual: no filter, no computed key, at most one new key column (as in Cassandra), partitions named by bytes, no collections in the row. `flatViewsOf` says which
-// tables have only such views.
+// Usual: no filter, no computed key, at most one new key column (as in Cassandra), no other column by which partitions
+// are named by value, no collections in the row. `flatViewsOf` says which tables have only such views.
 //
 // A key of such a view is the base row's primary key in another order, and the value of one cell. So keys are compared by
 // that cell's value alone, and are named by a FlatRow and the index of its cell.
@@ -15,7 +15,7 @@ import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import { MAX_KEY_SIZE } from "./partition-key.ts"
 import { CELL_KIND } from "./row.ts"
 import type { ColumnId, TableSchema } from "./schema.ts"
-import { keyFormOf } from "./types/key-form.ts"
+import { type KeyForm, keyFormOf } from "./types/key-form.ts"
 import { WHOLE_TABLE_KEY } from "./view-groups.ts"
 import { type Projection, viewShape } from "./view-shape.ts"
 
@@ -26,6 +26,8 @@ export interface FlatView {
   readonly partitionParts: number
   /** -1: none. */
   readonly newKey: ColumnId
+  /** Of the new key column, if it names the view's partitions by value (key-forms.ts). */
+  readonly keyForm: KeyForm | null
   readonly projections: readonly Projection[]
   readonly contextProjections: readonly Projection[]
   readonly witness: ColumnId
@@ -56,7 +58,10 @@ export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | nul
 function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const shape = viewShape(view)
   const isComputed = shape.computed.size > 0 && view.view?.groups?.isWhole !== true
-  if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1 || view.keyForms.partition !== null) return null
+  if (shape.filters.length > 0 || isComputed || shape.newKeys.length > 1) return null
+  const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
+  if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null
+  if (new Set(shape.keyColumns).size < shape.keyColumns.length) return null
   // Keys are compared by their bytes here. In a clustering 10.50 is at 10.5, and obligations may name it so.
   const clustered = shape.keyColumns.slice(shape.partitionColumns).map((id) => base.columnById[id])
   if (clustered.some((column) => column?.kind === "regular" && keyFormOf(column.type) !== null)) return null
@@ -68,6 +73,7 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   if (parts.filter((part) => part < 0).length !== shape.newKeys.length) return null
   return {
     view, parts, partitionParts: shape.partitionColumns, newKey: shape.newKeys[0]?.baseColumn ?? -1,
+    keyForm: view.keyForms.partition?.[keyIndex] ?? null,
     projections: shape.projections, contextProjections: shape.contextProjections, witness: shape.witness,
   }
 }
@@ -130,6 +136,8 @@ export class KeysToNotify {
   count = 0
   readonly rows: FlatRow[] = []
   readonly cells: number[] = []
+  /** For each key, a row with one cell for the key form of its value. */
+  readonly #formed = [new FlatRow(), new FlatRow(), new FlatRow()]
 
   /** As keysToNotify of view-entry.ts. */
   find(view: FlatView, parts: KeyParts, existing: FlatRow | null, incoming: FlatRow, merged: FlatRow): void {
@@ -147,8 +155,19 @@ export class KeysToNotify {
   #addValue(view: FlatView, parts: KeyParts, row: FlatRow, underDeletion: boolean): void {
     const cell = row.find(view.newKey, 0)
     if (cell < 0 || row.kinds[cell] === CELL_KIND.tombstone || (underDeletion && row.removes(cell))) return
-    for (let index = 0; index < this.count; index++) if (compareValues(this.rows[index] as FlatRow, this.cells[index] as number, row, cell) === 0) return
-    if (fits(view, parts, row, cell)) this.#add(row, cell)
+    if (!fits(view, parts, row, cell)) return
+    if (view.keyForm === null) return this.#addNew(row, cell)
+    const formed = this.#formed[this.count] as FlatRow
+    const form = view.keyForm(valueOf(row, cell))
+    formed.setOnly(view.newKey, form, 0, form.length)
+    this.#addNew(formed, 0)
+  }
+
+  #addNew(row: FlatRow, cell: number): void {
+    for (let index = 0; index < this.count; index++) {
+      if (compareValues(this.rows[index] as FlatRow, this.cells[index] as number, row, cell) === 0) return
+    }
+    this.#add(row, cell)
   }
 
   #add(row: FlatRow, cell: number): void {
@@ -228,18 +247,19 @@ export class FlatEntryWriter {
     const at = writer.beginItem()
     writer.out.grow(HEADER_BYTES)
     for (let index = view.partitionParts; index < view.parts.length; index++) writeValue(writer.out, view.parts[index] as number, parts, row, cell)
-    this.#project(view, row, cell, merged)
+    const matches = isAt(view, row, cell, merged)
+    if (matches && view.keyForm !== null) writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
+    this.#project(view, matches, merged)
     endFlatItem(this.#entry, writer.out, at)
     writer.endUpdate()
     writer.end()
   }
 
   /** As projectEntry of view-entry.ts. `merged` is normal: its deletion removes nothing of it. */
-  #project(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): void {
+  #project(view: FlatView, matches: boolean, merged: FlatRow): void {
     const entry = this.#entry
     entry.clear(merged.clusteringIn, 0, 0)
     if (merged.hasDeletion) entry.setDeletion(merged.deletionHigh, merged.deletionLow, merged.deletionTime)
-    const matches = isAt(view, row, cell, merged)
     const projections = matches ? view.projections : view.contextProjections
     let hint = 0
     for (let index = 0; index < projections.length; index++) {
@@ -260,7 +280,25 @@ function isAt(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): bool
   if (view.newKey < 0) return true
   const own = merged.find(view.newKey, 0)
   if (own < 0 || merged.kinds[own] === CELL_KIND.tombstone) return false
-  return (row === merged && own === cell) || compareValues(merged, own, row, cell) === 0
+  if ((row === merged && own === cell) || compareValues(merged, own, row, cell) === 0) return true
+  return view.keyForm !== null && view.keyForm(valueOf(merged, own)).equals(valueOf(row, cell))
+}
+
+/** As writtenClustering (key-forms.ts): adds the row's value to the clustering at `from`, unless it is the key's. */
+function writeWrittenForm(
+  out: ByteWriter, from: number, view: FlatView, row: FlatRow, cell: number, merged: FlatRow,
+): void {
+  const own = merged.find(view.newKey, 0)
+  if (compareValues(merged, own, row, cell) === 0) return
+  const value = valueOf(merged, own)
+  if (out.length - from + 8 + value.length > MAX_KEY_SIZE) return
+  out.uint32(4 + value.length)
+  out.uint32(value.length)
+  out.bytes(value)
+}
+
+function valueOf(row: FlatRow, cell: number): Buffer {
+  return (row.sources[cell] as Buffer).subarray(row.starts[cell], row.ends[cell])
 }
 
 /** With the greatest timestamp of the entry, so that an entry of a simple row is a simple row. */

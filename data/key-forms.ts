@@ -5,9 +5,10 @@
 //   clusterings of a row's versions      the newest version's is shown; as new: the greater bytes (reconcile.ts)
 //   digests of reads                     by key form: replicas may have other versions left of one and the same row
 //   entries of an index                  name their row by key form
-//   partitions of a view                 what is a clustering column of the table is in its key form there. Behind the entry's
-//                                        clustering values stands one more, which no comparison looks at: the values of such
-//                                        columns as they were written, [bytes] each, unless they are in their key form.
+//   partitions of a view                 what is a clustering column of the table, or is grouped or joined by, is in
+//                                        its key form there. Behind the entry's clustering values stands one more,
+//                                        which no comparison looks at: the values of such columns as they were written,
+//                                        [bytes] each, unless they are in their key form.
 //
 // Partition keys of tables go by bytes, as Cassandra's do: 1.5 and 1.50 are two partitions, and two rows of each of their views.
 //

@@ -130,12 +130,21 @@ export interface ViewDescriptor {
   readonly join?: ViewJoin
   /** Of the hidden view that holds the right side of a join: the view with the join. Operators see it, clients do not. */
   readonly partOf?: TableId
+  /** Of a hidden copy of the view `partOf`, while that view is rebuilt (cql/views/view-copies.ts). */
+  readonly copy?: ViewCopy
+  /**
+   * 2: its rows depend on IS NOT NULL being applied outside the key, or on groups and joins comparing by value. Absent:
+   * neither makes a difference to this view, or it still follows the earlier rules (cql/views/view-rules.ts).
+   */
+  readonly rules?: 2
   /** Key columns of the view where values that are equal may have other bytes and the base tells its rows apart otherwise than a
    * table with the view's key would. Absent: there are none, or the view is from a release that did not see to it. */
   readonly equalForms?: ViewEqualForms
   /** Of a view with GROUP BY. Its rows are those of the base that count, and readers see what is computed of each group of them. Absent: readers see the rows. */
   readonly groups?: ViewGroups
 }
+
+export type ViewCopy = "successor" | "predecessor"
 
 export type JoinSide = "left" | "right"
 
@@ -180,7 +189,10 @@ export interface ViewGroups {
 
 /** Column ids of the view. */
 export interface ViewEqualForms {
-  /** In the view's partition key, and clustering columns of the base: 1.5 and 1.50 are one row there, so they must be here. */
+  /**
+   * Columns of the view's partition key in which 1.5 and 1.50 name one partition: clustering columns of the base, and
+   * columns that are grouped or joined by.
+   */
   readonly joined: readonly ColumnId[]
   /** The view's clustering columns that are of the base's partition key: 1.5 and 1.50 are two rows. */
   readonly apart: readonly ColumnId[]

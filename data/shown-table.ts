@@ -12,15 +12,16 @@ export function shownTable(table: TableSchema): TableSchema {
   if (view === null || columns === undefined) return table
   let shown = shownTables.get(table)
   if (shown === undefined) {
-    const { equalForms: _, ...plain } = view
-    const forms = view.join === undefined ? {} : { equalForms: { joined: [], apart: view.join.apart } }
+    const { equalForms, ...plain } = view
+    const joined = equalForms?.joined ?? []
+    const forms = view.join === undefined ? {} : { equalForms: { joined, apart: view.join.apart } }
     shown = resolveTable({ ...descriptor, columns, nextColumnId: columns.length, view: { ...plain, ...forms } })
     shownTables.set(table, shown)
   }
   return shown
 }
 
-/** Clients neither see nor name the view that holds the right side of a join. */
+/** Clients neither see nor name the view that holds the right side of a join, nor the copies of a rebuild. */
 export function isHiddenView({ view }: Pick<TableSchema, "view">): boolean {
   return view?.partOf !== undefined
 }

@@ -351,7 +351,7 @@ export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Ui
   if (findCell(entry, shape.witness) === null) return false
   for (const { contextColumn, keyIndex } of shape.newKeys) {
     const value = liveValue(entry, contextColumn, nowSeconds)
-    if (value === null || (keyIndex >= 0 && Buffer.compare(value, viewKey[keyIndex] as Uint8Array) !== 0)) return false
+    if (value === null || (keyIndex >= 0 && !isKeyValue(view, keyIndex, value, viewKey))) return false
   }
   for (const filter of shape.filters) {
     // The witness vouches for what is computed from the context. Other filters see to it that the sources are live.
@@ -361,6 +361,14 @@ export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Ui
   }
   if (shape.newKeys.length > 0 || isLiveMarker(entry.marker, nowSeconds)) return true
   return entry.cells.some((cell) => cell.column !== shape.witness && isLiveCell(cell, nowSeconds))
+}
+
+function isKeyValue(view: TableSchema, index: number, value: Uint8Array, viewKey: readonly Uint8Array[]): boolean {
+  const ofKey = viewKey[index] as Uint8Array
+  if (Buffer.compare(value, ofKey) === 0) return true
+  // A partition that is named by value has the key form of the cell.
+  const form = view.keyForms.partition?.[index] ?? null
+  return form !== null && form(Buffer.from(value)).equals(ofKey)
 }
 
 /** A visible entry without all that is dead, in canonical form: the same before and after a purge. */

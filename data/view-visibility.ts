@@ -57,7 +57,11 @@ export class ViewVisibility {
 
   /** Is `bytes[start, start + length)` what the view's key holds at the new key column? */
   #equalsKey(key: Buffer, bytes: Buffer, from: number, start: number, length: number): boolean {
-    if (this.#keyIndex < this.view.partitionKey.length) return equal(bytes, start, length, key, 0, key.length)
+    if (this.#keyIndex < this.view.partitionKey.length) {
+      if (equal(bytes, start, length, key, 0, key.length)) return true
+      // A partition that is named by value has the key form of the cell.
+      return this.view.keyForms.partition?.[0]?.(bytes.subarray(start, start + length)).equals(key) === true
+    }
     let at = clusteringStart(from)
     for (let skip = this.#keyIndex - this.view.partitionKey.length; skip > 0; skip--) at += 4 + bytes.readInt32BE(at)
     return equal(bytes, start, length, bytes, at + 4, bytes.readInt32BE(at))

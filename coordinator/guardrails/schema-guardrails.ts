@@ -66,7 +66,8 @@ function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Fi
   if (event.target === "TYPE") return (keyspace?.types ?? []).filter(({ name }) => name === event.name).map(({ name, fields }) => ({ name: "fields_per_udt", what: name, value: fields.length }))
   const table = keyspace?.tables.find(({ name }) => name === event.name)
   if (event.target !== "TABLE" || table === undefined) return []
-  const all = next.keyspaces.flatMap(({ tables }) => tables)
+  // The copies of a view that is being rebuilt are temporary, and not the user's.
+  const all = next.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view?.copy === undefined)
   if (event.change === "UPDATED") return alterationsOf(before.keyspaces.flatMap(({ tables }) => tables).find(({ id }) => id === table.id), table)
   if (table.view !== null) {
     const { baseTable } = table.view

@@ -10,7 +10,7 @@
 import type { ScriptHost } from "../../cql/scripts/script-host.ts"
 import { InvalidRequestError, type WriteType } from "../../cql/errors.ts"
 import { withoutPasswords } from "../../cql/language/redaction.ts"
-import type { BatchPlan, CasRequest, DescribePlan, DirectSelect, EncodeContext, Plan, Prepared, PriorRows, ReadPlan, RolePlan, WritePlan } from "../../cql/plan.ts"
+import type { BatchPlan, CasRequest, DescribePlan, DirectSelect, EncodeContext, Prepared, PriorRows, ReadPlan, RolePlan, WritePlan } from "../../cql/plan.ts"
 import { ownValues } from "../../cql/own-values.ts"
 import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
@@ -20,7 +20,7 @@ import type { Epoch, Schema, TableId } from "../../data/schema.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
-import { type Buffer, assert } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { Access, type AccessDeps } from "./access.ts"
 import { type Audit, categoryOf } from "./audit.ts"
@@ -46,6 +46,7 @@ import { ReadRun, WriteRun } from "./statement-runs.ts"
 import { type TraceSession, Tracing } from "./tracing.ts"
 import { SUSPECT_BYTES, checkDerivedKeys, checkLongClusterings } from "../views/key-limits.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
+import { ReadPlans } from "./read-plans.ts"
 import { chooseRewrite } from "./rewrite-choice.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { ViewJobs } from "../view-jobs/view-jobs.ts"
@@ -110,7 +111,7 @@ export class StatementExecutor implements Executor {
   /** Null: none is set. */
   readonly #guardrails: RequestGuardrails | null
   readonly #batchLimits: BatchLimits
-  readonly #masked = new WeakMap<Prepared, Plan>()
+  readonly #readPlans: ReadPlans
   /** Shorter mutations need no check. */
   readonly #suspectBytes: number
   #writer = new MutationWriter(64 * 1024)
@@ -134,6 +135,7 @@ export class StatementExecutor implements Executor {
     this.#viewReads = new ViewReads(metadata, clock)
     this.#batches = new BatchWriter(coordinator)
     this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
+    this.#readPlans = new ReadPlans(deps, this.#access)
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
     this.#guardrails = deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { ...deps, isGuarded })
     this.#batchLimits = batchLimits(deps.guardrails)
@@ -307,7 +309,7 @@ export class StatementExecutor implements Executor {
         this.#write(plan, options, reply, session)
         return
       case "read": {
-        const shown = this.#shown(prepared, plan, reply.client)
+        const shown = this.#readPlans.choose(prepared, plan, options.pagingState, reply.client)
         const ofView = shown.rewriting === undefined ? null : chooseRewrite(shown.rewriting, options, this.#deps.metadata.current(), session)
         this.#read(ofView ?? shown, options, reply, resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId, session)
         return
@@ -358,16 +360,6 @@ export class StatementExecutor implements Executor {
     this.#access.check(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
     this.#guardrails?.statement(prepared, options, reply)
-  }
-
-  /** The plan that the client may see the answer of: for some, columns are masked. */
-  #shown(prepared: Prepared, plan: ReadPlan, client: ClientState): ReadPlan {
-    const { masked } = prepared.needs
-    if (masked === null || this.#access === null || !this.#access.isMasked(client, plan.table, masked)) return plan
-    const known = this.#masked.get(prepared) ?? this.#deps.compile(prepared.text, this.#deps.metadata.current().schema, prepared.keyspace, true).plan
-    this.#masked.set(prepared, known)
-    assert(known.kind === "read", "a SELECT stays one")
-    return known
   }
 
   /** A conditional update; only its own errors reject. */

@@ -1,10 +1,11 @@
 // CREATE, ALTER, DROP and TRUNCATE: through the cluster metadata, then until every node that is up has followed.
-import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
+import { ERROR_CODE, InvalidRequestError, RequestError } from "../../cql/errors.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import { guardSchema } from "../guardrails/schema-guardrails.ts"
@@ -54,6 +55,7 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
       if (isNewest || !(error instanceof RequestError)) throw error
       throw new RequestError(ERROR_CODE.server, `This node could not ask for the newest schema. By the one it has: ${error.message}`)
     }
+    checkUpgraded(metadata, outcome)
     const warnings = [...earlier, ...outcome.warnings, ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : [])]
     reply.warnings = warnings.length > 0 ? warnings : null
     if (outcome.event === null) {
@@ -109,6 +111,12 @@ export async function executeTruncate(deps: SchemaExecutionDeps, { table }: Trun
     throw asRequestError(error)
   }
   reply.void()
+}
+
+function checkUpgraded(metadata: ClusterMetadata, { needsUpgradeFor }: SchemaOutcome): void {
+  if (needsUpgradeFor === undefined) return
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  if (outdated !== null) throw new InvalidRequestError(outdatedMessage(outdated, needsUpgradeFor))
 }
 
 function addWarning(reply: Reply, warning: string): void {

@@ -75,14 +75,15 @@ export class BuildSink implements RowSink {
     this.#keys.find(view, this.#parts, null, row, row)
     // One state of a row has one key at most.
     if (this.#keys.count === 0) return
+    const keyRow = this.#keys.rows[0] as FlatRow
     const cell = this.#keys.cells[0] as number
-    this.#entries.place(view, this.#parts, row, cell)
+    this.#entries.place(view, this.#parts, keyRow, cell)
     this.#obligations.begin(this.#base.id, key, 0, key.length, row, this.#parts)
     const { tokenHigh, tokenLow } = this.#entries
-    this.#obligations.write(this.#out, false, view, 0, tokenHigh, tokenLow, row, cell)
+    this.#obligations.write(this.#out, false, view, 0, tokenHigh, tokenLow, keyRow, cell)
     if (!this.#isPlain || !this.#debtor.takesEntry()) return this.#handOver(null)
     this.#writer.reset()
-    this.#entries.write(this.#writer, view, this.#parts, row, cell, row, tokenHigh, tokenLow)
+    this.#entries.write(this.#writer, view, this.#parts, keyRow, cell, row, tokenHigh, tokenLow)
     this.#handOver(this.#writer.out)
   }
 

@@ -23,8 +23,15 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
     options.push(`CLUSTERING ORDER BY (${order.join(", ")})`)
   }
   if (virtual) options.push(`comment = ${quoteString(table.options.comment)}`)
-  else pushAll(options, [...storedOptions(table.options, table.view !== null), ...maintenanceTexts(maintenanceOf(table))])
+  else pushAll(options, [...storedOptions(table.options, table.view !== null), ...viewOptions(table)])
   return ` WITH ${options.join("\n    AND ")};`
+}
+
+function viewOptions(table: TableSchema): string[] {
+  const texts = maintenanceTexts(maintenanceOf(table))
+  // An option that Cassandra lacks may be the only reason why the view applies IS NOT NULL outside its key.
+  const needsOne = table.view?.rules !== undefined && table.view.maintenance !== undefined
+  return texts.length === 0 && needsOne ? ["refresh = 'immediate'"] : texts
 }
 
 /** In Cassandra's order, which is nearly that of the alphabet. */

@@ -71,7 +71,7 @@ export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
 
 /** The keyspace, its types (each after those it is made of), functions and aggregates, each table with its views, and the joins. */
 export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
-  const joins = [...keyspace.tables.values()].filter(({ view }) => view?.join !== undefined)
+  const joins = [...keyspace.tables.values()].filter((each) => each.view?.join !== undefined && !isHiddenView(each))
   return [
     keyspaceElement(keyspace),
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),

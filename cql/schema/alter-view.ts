@@ -9,7 +9,8 @@ import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchange
 import { alteredOptions, refuseCdcOfView } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
-import { checkNoViewsOn, partsOf } from "../views/view-dependencies.ts"
+import { checkNoViewsOn, partsOf, storedParts } from "../views/view-dependencies.ts"
+import { checkAlteredRules } from "../views/view-rules.ts"
 
 export function alterView(statement: AlterViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, session)
@@ -30,9 +31,11 @@ export function alterView(statement: AlterViewStatement, session: string | null,
         "Forbidden default_time_to_live detected for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table. default_time_to_live must be set to zero, see CASSANDRA-12868 for more information",
       )
     }
-    const parts = partsOf(found.keyspace, found.view).map((part) => withMaintenance({ ...part, options }, statement.properties, nowMicros))
+    const parts = storedParts(found.keyspace, found.view)
+      .map((part) => withMaintenance({ ...part, options }, statement.properties, nowMicros))
+    const warnings = checkAlteredRules(found.keyspace, found.view, parts[0] as TableDescriptor)
     const next = withKeyspace(descriptor, withTables(found.keyspace, parts))
-    return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name)
+    return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name, warnings)
   }
 }
 

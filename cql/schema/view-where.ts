@@ -1,7 +1,7 @@
 // The WHERE clause of CREATE MATERIALIZED VIEW: every column of the view's key must be restricted, other columns only by
 // IS NOT NULL. What goes beyond IS NOT NULL becomes a filter of the view. With materialized_view_extensions_enabled any column may have
 // such conditions, and columns of the key that have none are not null.
-import type { ColumnId, ColumnSchema, Schema, TableSchema, ViewFilter } from "../../data/schema.ts"
+import type { ColumnDescriptor, ColumnId, ColumnSchema, Schema, TableSchema, ViewFilter } from "../../data/schema.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -51,7 +51,7 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
     restricted.add(column.name)
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
-      // Outside the key Cassandra ignores it, and so do views that Cassandra could have.
+      // Whether it applies outside the key depends on the whole definition (not-null-conditions.ts).
       if (selection.written === null) continue
       checkFilterColumn(column, true)
       filters.push(notNull(column.id))
@@ -71,13 +71,30 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
     texts.push(text)
   }
   const open = keyNames.filter((name) => !restricted.has(name) && isUnderOwnName(selection, name))
-  if (isExtended) for (const name of open) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
-  else if (open.length > 0) throw new InvalidRequestError(`Primary key columns ${open.join(", ")} must be restricted with 'IS NOT NULL' or otherwise`)
+  if (isExtended && !mustStayOpen(relations, selection, source, keyNames)) {
+    for (const name of open) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
+  }
+  if (!isExtended && open.length > 0) {
+    const names = open.join(", ")
+    throw new InvalidRequestError(`Primary key columns ${names} must be restricted with 'IS NOT NULL' or otherwise`)
+  }
   if (illegal.size > 0) {
     throw new InvalidRequestError(`Non-primary key columns can only be restricted with 'IS NOT NULL' (got: ${[...illegal].join(",")} restricted illegally)`)
   }
   const key = keyNames.map((name) => (selection.columns.get(name) as ColumnSchema).id)
   return { text: texts.join(" AND "), filters: neededFilters([...source.inheritedFilters(), ...filters], key, source) }
+}
+
+/**
+ * Cassandra refuses a view with unrestricted key columns, so such a view applies IS NOT NULL outside its key. With
+ * conditions added for the key, its text would define a view that ignores it.
+ */
+function mustStayOpen(
+  relations: readonly ViewRelation[], { written }: ViewSelection, { from }: ViewSource, keyNames: readonly string[],
+): boolean {
+  const key = new Set(keyNames)
+  return written === null && relations.some(({ kind, column }) =>
+    kind === "isNotNull" && !key.has(column) && from.columnByName.has(column))
 }
 
 function isUnderOwnName({ written }: ViewSelection, name: string): boolean {
@@ -94,7 +111,7 @@ function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[],
 }
 
 /** A filter is judged by one cell of the row. */
-function checkFilterColumn({ name, kind, type }: ColumnSchema, isEqual: boolean): void {
+export function checkFilterColumn({ name, kind, type }: ColumnDescriptor, isEqual: boolean): void {
   if (kind === "static") throw new InvalidRequestError(`Static column '${name}' cannot have a condition in a materialized view: a view is made of single rows`)
   if (isMultiCell(type)) throw new InvalidRequestError(`Non-frozen column '${name}' of type ${typeName(type)} cannot have a condition in a materialized view`)
   if (!isEqual && referencesDuration(type)) throw new InvalidRequestError("Slice restrictions are not supported on duration columns")

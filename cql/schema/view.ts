@@ -15,6 +15,7 @@ import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { joinedView } from "../views/joined-view.ts"
 import { withJoinMasks, withMasksOf } from "../views/view-masks.ts"
+import { checkRules, withCurrentRules } from "../views/view-rules.ts"
 import { type ViewSelection, viewSelection } from "../views/view-selection.ts"
 import { ViewSource } from "../views/view-source.ts"
 import { checkClusteringOrder } from "./columns.ts"
@@ -29,6 +30,9 @@ import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 
 /** A write may have to tell two to the power of so many keys. */
 const MAX_NEW_KEY_COLUMNS = 4
+
+const NEW_RULES = "A materialized view with IS NOT NULL outside its key, or that groups or joins by a type "
+  + "with several encodings of a value,"
 
 /** Why views want a grace period. */
 export const LOW_GC_GRACE =
@@ -55,9 +59,13 @@ export function createView(statement: CreateViewStatement, session: string | nul
     const scope = { schema, nowMicros, functions }
     const input = { statement: withoutMaintenance(statement, functions), base, scope, id: descriptor.nextTableId, newUuid }
     const built = statement.join === undefined ? [buildAny(input)] : buildJoin(input, statement.join, keyspace)
-    const views = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
+    const maintained = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
+    const draft = withTables(keyspace, maintained)
+    const warnings = checkRules(draft, maintained[0] as TableDescriptor)
+    const views = withCurrentRules(draft, maintained[0] as TableDescriptor)
     const next = { ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))), nextTableId: input.id + views.length }
-    return changed(next, "CREATED", "TABLE", keyspaceName, name)
+    const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
+    return views.some(({ view }) => view?.rules !== undefined) ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
   }
 }
 

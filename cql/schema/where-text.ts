@@ -7,6 +7,28 @@ export type ViewRelation = Extract<Relation, { kind: "comparison" | "isNotNull" 
 
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|[A-Za-z0-9_]+|[^]/g
 
+export interface WhereCondition {
+  readonly column: string
+  readonly isNotNull: boolean
+  readonly text: string
+}
+
+/** The conditions that AND joins. REQUIRES: a normalised clause whose columns are not qualified. */
+export function whereConditions(whereClause: string): WhereCondition[] {
+  const conditions: string[][] = [[]]
+  for (const token of whereClause.match(TOKEN) ?? []) {
+    if (token === "AND") conditions.push([])
+    else conditions.at(-1)?.push(token)
+  }
+  return conditions.flatMap((tokens) => {
+    const name = tokens.find((token) => token !== " ")
+    if (name === undefined) return []
+    const text = tokens.join("").trim()
+    const column = name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name
+    return [{ column, isNotNull: text === `${name} IS NOT NULL`, text }]
+  })
+}
+
 /** The text with the column's name changed. Strings are left alone; so are words that stand for a function. */
 export function renameInWhereClause(whereClause: string, from: string, to: string): string {
   const old = quoteIdentifier(from)

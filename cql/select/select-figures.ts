@@ -5,9 +5,10 @@
 import { componentCount } from "../../data/comparator.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { rowBytes } from "../../data/row-format.ts"
-import type { TableSchema } from "../../data/schema.ts"
+import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
+import { keyFormOf } from "../../data/types/key-form.ts"
 import { GROUP_LEVEL, groupDepth } from "../../data/view-groups.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { prefixOf } from "./select-groups.ts"
@@ -16,6 +17,7 @@ import type { GroupFigures } from "./view-aggregates.ts"
 const FEW_ROWS = 16
 /** Reading so many rows costs about as much as the two round trips that skip them. */
 const LARGE_GROUP_ROWS = 200
+const INDISTINCT: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 interface Group {
   readonly token: Token
@@ -54,7 +56,7 @@ export class FigureChoice {
     if (this.#isWithinGroup && after !== null && after.clustering !== null) {
       const prefix = prefixOf(Buffer.from(after.clustering), 0, groupDepth(this.#view))
       this.#asked = { token: after.token, key: Buffer.from(after.key), prefix }
-    } else if (key !== null && after === null && this.#prefix !== null && this.#view.keyForms.clustering === null) {
+    } else if (key !== null && after === null && this.#prefix !== null && !showsWrittenKey(this.#view)) {
       // Where 1.5 also finds 1.50, a row has to tell how the key was written.
       this.#asked = { token: tokenOf(key), key, prefix: this.#prefix }
     }
@@ -79,6 +81,15 @@ export function figuresCommand(table: TableSchema, { token, key, prefix }: Group
 /** A row with nothing but the clustering values of a group. */
 export function rowOfGroup(prefix: Buffer): Buffer {
   return rowBytes({ isStatic: false, clustering: prefix, marker: null, deletion: null, complexDeletions: [], cells: [] })
+}
+
+/** Whether a group's key may have several forms that clients can tell apart. They cannot with NaN and with true. */
+function showsWrittenKey(view: TableSchema): boolean {
+  if (view.keyForms.clustering === null) return false
+  const hasForms = ({ type }: ColumnSchema): boolean => keyFormOf(type) !== null
+  const isPlain = ({ type }: ColumnSchema): boolean => type.kind === "native" && INDISTINCT.has(type.name)
+  return view.clustering.slice(0, groupDepth(view)).some(hasForms)
+    || view.partitionKey.some((column) => hasForms(column) && !isPlain(column))
 }
 
 function onlyPrefix(depth: number, slices: readonly ClusteringSlice[] | null): Buffer | null {

@@ -97,7 +97,9 @@ class NestedLoop {
     const slices = leftSlices(left, this.#command.slices)
     let { after } = this.#command
     if (after !== null && after.clustering !== null) {
-      const [ofLeft, ofRight] = splitClustering(left, after.clustering)
+      const [ofLeft, rest] = splitClustering(left, after.clustering)
+      // The written form of the partition key may follow the columns (key-forms.ts).
+      const [ofRight] = splitClustering(this.#tables.right, rest)
       if (ofRight.length > 0) yield* this.#resume({ token: after.token, key: Buffer.from(after.key) }, ofLeft, ofRight)
       after = { ...after, clustering: ofLeft.length === 0 ? null : ofLeft }
     }
@@ -108,7 +110,8 @@ class NestedLoop {
       for (const row of rows) if (this.#wanted > 0) yield* this.#join(row, null)
       if (rows.length < limit) break
       const { partition, row } = rows.at(-1) as SideRow
-      after = { ...partition, clustering: this.#wantedOfPartition === 0 || row.clustering.length === 0 ? null : row.clustering }
+      const isFinished = this.#wantedOfPartition === 0 || left.clustering.length === 0
+      after = { ...partition, clustering: isFinished ? null : row.clustering }
     }
     if (this.#partition !== null) this.#sink.partitionEnd()
   }

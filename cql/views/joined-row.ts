@@ -1,9 +1,11 @@
 // A row of a joined view, made of a row of each side. It keeps their cells, so TTLs, write times and collections work as in a table.
+import { writtenPartitionKey } from "../../data/key-forms.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
 import { decodeClustering } from "../../data/row-format.ts"
 import type { ColumnSchema, Schema, TableSchema, ViewJoin } from "../../data/schema.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { splitClustering } from "./join-slices.ts"
 
 /** A join with the tables that hold its sides. */
 export interface JoinTables {
@@ -31,10 +33,20 @@ export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row
     if (kind === "regular") {
       for (const cell of row.cells) if (cell.column === stored) cells.push({ ...cell, column: shown })
     } else {
-      const values = kind === "clustering" ? decodeClustering(row.clustering) : partitionKeyValues(tables[side], key)
+      const values = kind === "clustering"
+        ? decodeClustering(row.clustering)
+        : partitionKeyValues(tables[side], writtenPartitionKey(tables[side], key, row.clustering))
       cells.push({ column: shown, path: null, kind: CELL_KIND.plain, ...TIMELESS, value: values[position] as Buffer })
     }
   }
-  const clustering = right === null ? left.clustering : Buffer.concat([left.clustering, right.clustering])
+  const clustering = joinedClustering(tables, left.clustering, right?.clustering ?? null)
   return { isStatic: false, clustering, marker: TIMELESS, deletion: null, complexDeletions: [], cells }
+}
+
+/** The written form of the left row's partition key, if it has one, goes behind the columns of both sides. */
+function joinedClustering(tables: JoinTables, left: Uint8Array, right: Uint8Array | null): Uint8Array {
+  if (right === null) return left
+  if (tables.left.keyForms.partition === null) return Buffer.concat([left, right])
+  const [ofLeft, written] = splitClustering(tables.left, left)
+  return Buffer.concat([ofLeft, splitClustering(tables.right, right)[0], written])
 }

@@ -17,6 +17,7 @@ import { checkedType, computationOf } from "./computation.ts"
 import { columnNode, columnsIn, expressionCql, selectorOf } from "./expression-tree.ts"
 import { type JoinDefinition, type Output, joinDefinition } from "./join-definition.ts"
 import { type BySide, JoinScope, SIDES, qualifiedCql } from "./join-scope.ts"
+import { joinedColumnsWithForms } from "./keys-by-value.ts"
 import { userFunctionNames } from "./view-source.ts"
 
 export interface JoinInput extends BySide<TableDescriptor> {
@@ -35,7 +36,8 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   const definition = joinDefinition(statement, join, scope)
   const build = (side: JoinSide): TableDescriptor => input.buildSide(sideStatement(input, scope, definition, side), side)
   const [left, right] = [build("left"), build("right")]
-  if ([left, right].some(({ view }) => (view?.equalForms?.joined.length ?? 0) > 0)) {
+  const { byBytes } = joinedColumnsWithForms({ rows: left, base: input.left }, { rows: right, base: input.right })
+  if ([left, right].some(({ view }) => view?.equalForms?.joined.some((id) => byBytes.includes(id)))) {
     throw new InvalidRequestError(
       "Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column",
     )

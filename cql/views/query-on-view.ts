@@ -68,7 +68,10 @@ function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boo
   // A filter finds 1.50 by 1.5; a partition key, here or in the table, does not.
   const goesByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
     hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
-  return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes)
+  // GROUP BY on the table keeps the partitions 1.5 and 1.50 apart. A view that merges them holds their column twice.
+  const mergesPartitions = base.partitionKey.some(({ id, type }) =>
+    hasEqualForms(type) && keyColumns.indexOf(id) !== keyColumns.lastIndexOf(id))
+  return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes) && !mergesPartitions
 }
 
 /** Whether equal values of the type may have different bytes, as 1.5 and 1.50 do. */

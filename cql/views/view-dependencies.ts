@@ -1,6 +1,6 @@
 // What ALTER and DROP must see to because a view with a written definition stands on what they change.
 import type {
-  ColumnDescriptor, Computation, KeyspaceDescriptor, TableDescriptor, TypeDescriptor, ViewDescriptor,
+  ColumnDescriptor, Computation, KeyspaceDescriptor, TableDescriptor, TableId, TypeDescriptor, ViewDescriptor,
 } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -23,14 +23,30 @@ export function dependentViews(keyspace: KeyspaceDescriptor, table: TableDescrip
   return keyspace.tables.filter(({ id }) => ids.includes(id))
 }
 
-/** The view, and the hidden side of its join if it has one. */
+const tablesById = new WeakMap<KeyspaceDescriptor, ReadonlyMap<TableId, TableDescriptor>>()
+
+/** REQUIRES: the keyspace has the table. */
+export function tableWithId(keyspace: KeyspaceDescriptor, id: TableId): TableDescriptor {
+  const tables = tablesById.get(keyspace) ?? new Map(keyspace.tables.map((table) => [table.id, table]))
+  tablesById.set(keyspace, tables)
+  return tables.get(id) as TableDescriptor
+}
+
+/** The view, then the hidden side of its join if it has one. */
+export function storedParts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
+  const join = table.view?.join
+  return join === undefined || join.right === join.rightTable ? [table] : [table, tableWithId(keyspace, join.right)]
+}
+
+/** The view with all hidden views that belong to it: the side of a join, and the copies of a rebuild. */
 export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor[] {
   return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
 }
 
 /** Before a view is dropped. Throws InvalidRequestError. */
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
-  const names = keyspace.tables.filter(({ view }) => view?.written?.from === id).map(({ name }) => name)
+  const names = keyspace.tables.filter(({ view }) => view?.written?.from === id && view.copy === undefined)
+    .map(({ name }) => name)
   if (names.length === 0) return
   throw new InvalidRequestError(`Cannot drop a materialized view when materialized views still depend on it (${names.join(", ")})`)
 }

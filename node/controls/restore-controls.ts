@@ -1,7 +1,9 @@
 // A node's steps of a restore (backup/restore-backup.ts). Tables keep their ids, which rows and views refer to.
-import type { Change, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
+import { withAllViewsCurrent } from "../../cql/views/view-copies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
@@ -60,8 +62,18 @@ async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body
   checkTableIds(given.schema)
   const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
   const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUsers(keyspace))
-  const schema = { ...given.schema, keyspaces: [...own, ...given.schema.keyspaces.filter(isUsers).map((keyspace) => placed(keyspace, now, factor))] }
+  const users = withViewRules(given.schema, metadata).keyspaces.filter(isUsers)
+  const schema = { ...given.schema, keyspaces: [...own, ...users.map((keyspace) => placed(keyspace, now, factor))] }
   return { now, schema, roles: given.roles, isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)) }
+}
+
+/** Views are built from their tables, so they follow the current rules at once, unless a node is too old for that. */
+function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  if (outdated === null) return withAllViewsCurrent(schema)
+  const newer = schema.keyspaces.flatMap(({ tables }) => tables).find(({ view }) => view?.rules !== undefined)
+  if (newer === undefined) return schema
+  throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer.keyspace}.${newer.name}`))
 }
 
 /** Ids name the folders of tables and indexes on every node. */

@@ -77,7 +77,7 @@ export function findKey({ metadata, ports }: NodeParts, table: string, given: re
   const replicas = snapshot.placement(keyspace, high, low).read.map((node) => snapshot.nodes.get(node)).filter((node) => node !== undefined)
   return {
     place: (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32, replicas: replicas.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`), key, keyColumns,
-    views: [...schema.views.values()].map((view) => ({
+    views: schema.views.filter(({ view }) => view?.copy === undefined).map((view) => ({
       name: `${keyspace}.${view.name}`, keySelectors: view.partitionKey.map((column) => expressionCql(overBase(columnNode(column.name), view, schema))),
     })),
   }

@@ -1,0 +1,51 @@
+// Groups by value under random writes, large enough to be answered from figures, compared with a model.
+import { expect, test } from "vitest"
+import { NOTHING_FOUND, ViewSession, type Values, valuesOf } from "./view-session.ts"
+
+const FORMS = ["1.5", "1.50", "1.500", "2", "2.0", "0", "0.00"]
+
+test("every way of reading shows the groups of the model, for a regular column and for a partition key", async () => {
+  const session = await ViewSession.start(0)
+  const { random } = session.cluster.node(1).process
+  const form = (): string => FORMS[random.below(FORMS.length)] as string
+  await session.run("CREATE TABLE k.sale (lot decimal, id int, price decimal, PRIMARY KEY (lot, id))")
+  const model = new Map<string, { readonly lot: number; readonly price: number }>()
+  const write = async (count: number): Promise<void> => {
+    for (let step = 0; step < count; step++) {
+      const [lot, id, price] = [form(), random.below(20), form()]
+      const where = `WHERE lot = ${lot} AND id = ${id}`
+      const isDeleted = random.below(5) === 0
+      await session.run(isDeleted ? `DELETE FROM k.sale ${where}` : `UPDATE k.sale SET price = ${price} ${where}`)
+      if (isDeleted) model.delete(where)
+      else model.set(where, { lot: Number(lot), price: Number(price) })
+    }
+  }
+  const paged = async (query: string): Promise<Values[]> => {
+    const rows: Values[] = []
+    for (let pagingState: Buffer | null = null, isFirst = true; isFirst || pagingState !== null; isFirst = false) {
+      const page = await session.run(query, { pageSize: 1, pagingState })
+      for (const row of valuesOf(page)) rows.push(row)
+      pagingState = page.pagingState
+    }
+    return rows
+  }
+  await write(100)
+  for (const column of ["lot", "price"] as const) {
+    await session.run(`CREATE MATERIALIZED VIEW k.by_${column} AS SELECT count(*) FROM k.sale GROUP BY ${column}`)
+  }
+  for (const column of ["lot", "price", "lot", "price"] as const) {
+    await write(40)
+    await session.run(`WAIT FOR VIEW k.by_${column}`)
+    const select = `SELECT ${column}, cast(${column} AS double) AS value, count FROM k.by_${column}`
+    const scanned = await session.rows(select)
+    const groups = Map.groupBy(model.values(), (row) => row[column])
+    expect(scanned.map(({ value, count }) => `${value} ${count}`).sort())
+      .toEqual([...groups].map(([value, rows]) => `${value} ${rows.length}`).sort())
+    expect(await paged(select)).toEqual(scanned)
+    for (const written of FORMS) {
+      expect(await session.rows(`${select} WHERE ${column} = ${written}`))
+        .toEqual(scanned.filter(({ value }) => value === Number(written)))
+    }
+    expect(await session.one(`REPAIR MATERIALIZED VIEW k.by_${column} DRY RUN`)).toMatchObject(NOTHING_FOUND)
+  }
+})

@@ -1,0 +1,70 @@
+// The plan by which one request of a SELECT is answered. It is the prepared one, with two exceptions:
+//
+// 1. For a client that may not see masked values, the statement is compiled with the masks.
+// 2. A paged read continues in the table that its first page came from. When a view is rebuilt, that may be a hidden
+//    copy by now (cql/views/view-copies.ts), whose rows can be in another order than those of the visible view.
+import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
+import type { ClientState } from "../../cql/request.ts"
+import { tableOfPagingState } from "../../cql/select/paging-state.ts"
+import { evaluatorOf } from "../../cql/views/computation.ts"
+import { withCopyShown } from "../../cql/views/view-copies.ts"
+import { resolveSchema } from "../../data/resolve-schema.ts"
+import type { Schema, TableSchema } from "../../data/schema.ts"
+import { assert } from "../../runtime/pure.ts"
+import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import type { Access } from "./access.ts"
+
+export interface ReadPlansDeps {
+  readonly metadata: ClusterMetadata
+  readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
+}
+
+export class ReadPlans {
+  readonly #deps: ReadPlansDeps
+  readonly #access: Access | null
+  readonly #masked = new WeakMap<Prepared, Plan>()
+  /** Views are resolved anew with every schema, so an entry lives as long as the schema it was derived from. */
+  readonly #schemasOfCopies = new WeakMap<TableSchema, Schema>()
+
+  constructor(deps: ReadPlansDeps, access: Access | null) {
+    this.#deps = deps
+    this.#access = access
+  }
+
+  /** `plan`: that of `prepared`. */
+  choose(prepared: Prepared, plan: ReadPlan, pagingState: Uint8Array | null, client: ClientState): ReadPlan {
+    const { masked } = prepared.needs
+    const isMasked = masked !== null && this.#access !== null && this.#access.isMasked(client, plan.table, masked)
+    const ofCopy = pagingState === null ? null : this.#schemaOfCopy(this.#deps.metadata.current(), pagingState)
+    if (ofCopy === null && !isMasked) return plan
+    const chosen = ofCopy === null
+      ? this.#maskedPlan(prepared)
+      : this.#deps.compile(prepared.text, ofCopy, prepared.keyspace, isMasked).plan
+    assert(chosen.kind === "read", "a SELECT stays one")
+    return chosen
+  }
+
+  #maskedPlan(prepared: Prepared): Plan {
+    const plan = this.#masked.get(prepared)
+      ?? this.#deps.compile(prepared.text, this.#deps.metadata.current().schema, prepared.keyspace, true).plan
+    this.#masked.set(prepared, plan)
+    return plan
+  }
+
+  /** The schema in which the copy that the paging state names has the view's name. Null: it names no copy. */
+  #schemaOfCopy({ schema, schemaDescriptor }: Snapshot, pagingState: Uint8Array): Schema | null {
+    const copy = schema.tableById(tableOfPagingState(pagingState) ?? 0)
+    if (copy === null || copy.view?.copy === undefined) return null
+    // Clients never read the right side of a join directly.
+    if (copy.view.join === undefined && schema.tableById(copy.view.partOf ?? 0)?.view?.join !== undefined) return null
+    let shown = this.#schemasOfCopies.get(copy)
+    if (shown === undefined) {
+      const keyspaces = schemaDescriptor.keyspaces.filter(({ name }) => name === copy.keyspace)
+        .map((keyspace) => withCopyShown(keyspace, copy.descriptor))
+      const others = [...schema.keyspaces.values()].filter(({ name }) => name !== copy.keyspace)
+      shown = resolveSchema({ ...schemaDescriptor, keyspaces }, others, evaluatorOf, schema)
+      this.#schemasOfCopies.set(copy, shown)
+    }
+    return shown
+  }
+}

@@ -1,0 +1,88 @@
+// The hidden copies of a view that exist while it is rebuilt, as edits of a keyspace's descriptor.
+//
+// The successor `NAME$new` follows the current rules and is built beside the view. Then it takes the view's name, and
+// the view stays for a while as the predecessor `NAME$old`. A copy is `partOf` the view that clients see, so that it is
+// hidden, dropped and authorized with it. A join with a stored right side has a copy of each part, the left one first.
+// Copies have table ids of their own, but share the view's UUID, which is all that clients know of its identity.
+import type {
+  KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId, ViewCopy, ViewDescriptor,
+} from "../../data/schema.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
+import { storedParts } from "./view-dependencies.ts"
+import { withCurrentRules } from "./view-rules.ts"
+
+export type Parts = readonly TableDescriptor[]
+
+const SUFFIXES: Readonly<Record<ViewCopy, string>> = { successor: "$new", predecessor: "$old" }
+
+export function visibleViews({ tables }: KeyspaceDescriptor): TableDescriptor[] {
+  return tables.filter((table) => table.view !== null && !isHiddenView(table))
+}
+
+/** Empty if the view has no such copy. */
+export function copyOf(keyspace: KeyspaceDescriptor, { name }: TableDescriptor, copy: ViewCopy): TableDescriptor[] {
+  const left = keyspace.tables.find((table) => table.name === name + SUFFIXES[copy])
+  return left === undefined ? [] : storedParts(keyspace, left)
+}
+
+/** The parts as a hidden copy of the view `owner`. A copy answers no query in its table's place. */
+export function asCopy(parts: Parts, owner: TableId, copy: ViewCopy): TableDescriptor[] {
+  return parts.map((part) => {
+    const { maintenance, ...view } = part.view as ViewDescriptor
+    const hidden = { ...part, name: part.name + SUFFIXES[copy], view: { ...view, partOf: owner, copy } }
+    if (maintenance === undefined) return hidden
+    const { rewritesQueries: _, ...rest } = maintenance
+    return { ...hidden, view: { ...hidden.view, maintenance: rest } }
+  })
+}
+
+/** The parts of a visible view under other ids. */
+export function renumbered(parts: Parts, ids: readonly TableId[]): TableDescriptor[] {
+  const [left, right] = ids as [TableId, TableId | undefined]
+  return parts.map((part, index) => {
+    const view = part.view as ViewDescriptor
+    if (index > 0) return { ...part, id: right as TableId, view: { ...view, partOf: left } }
+    const join = view.join === undefined || right === undefined ? {} : { join: { ...view.join, right } }
+    return { ...part, id: left, view: { ...view, ...join } }
+  })
+}
+
+export function withReplaced(keyspace: KeyspaceDescriptor, removed: Parts, added: Parts): KeyspaceDescriptor {
+  const ids = new Set(removed.map(({ id }) => id))
+  const tables = [...keyspace.tables.filter(({ id }) => !ids.has(id)), ...added]
+  return { ...keyspace, tables: tables.toSorted((a, b) => (a.name < b.name ? -1 : 1)) }
+}
+
+/** The keyspace in which `next`, which has the ids of a copy, is the visible view and `current` its predecessor. */
+export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, next: Parts): KeyspaceDescriptor {
+  const [from, to] = [current[0]?.id, next[0]?.id] as [TableId, TableId]
+  const added = [...next, ...asCopy(current, to, "predecessor")]
+  const tables = withReplaced(keyspace, [...current, ...next], added).tables.map((table) => {
+    const { view } = table
+    if (view?.written?.from !== from) return table
+    return { ...table, view: { ...view, written: { ...view.written, from: to } } }
+  })
+  return { ...keyspace, tables }
+}
+
+/** The keyspace as a statement has to see it in order to read the copy `left` by the name of the visible view. */
+export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescriptor): KeyspaceDescriptor {
+  const owner = keyspace.tables.find(({ id }) => id === left.view?.partOf) as TableDescriptor
+  const current = storedParts(keyspace, owner)
+  const shown = storedParts(keyspace, left).map((part, index): TableDescriptor => {
+    const { partOf: _owner, copy: _copy, ...view } = part.view as ViewDescriptor
+    const { name, view: visible } = current[index] as TableDescriptor
+    const maintenance = visible?.maintenance
+    return { ...part, name, view: maintenance === undefined ? view : { ...view, maintenance } }
+  })
+  return withSwitchedView(keyspace, current, renumbered(shown, shown.map(({ id }) => id)))
+}
+
+/** For a schema whose views have no rows yet: all of them under the current rules, and without copies. */
+export function withAllViewsCurrent(schema: SchemaDescriptor): SchemaDescriptor {
+  const keyspaces = schema.keyspaces.map((keyspace) => {
+    const views = keyspace.tables.filter(({ view }) => view !== null)
+    return withReplaced(keyspace, views, visibleViews(keyspace).flatMap((view) => withCurrentRules(keyspace, view)))
+  })
+  return { ...schema, keyspaces }
+}
