@@ -72,7 +72,13 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   if (parts.logins !== null && clientEncryption === null && !isLoopback(nativeAddress)) {
     log.info("Passwords and data of clients travel in the clear: --client-encryption-options turns on TLS")
   }
-  if (serverEncryption?.clientCertificates !== "required" && clusterSecret === null && !isLoopback(config.address)) log.warn(`Whoever reaches /${config.address}:${config.listenPort} may be a node: --cluster-secret-file keeps strangers out`)
+  const isInternodeOpen = serverEncryption?.clientCertificates !== "required" && clusterSecret === null
+  // With logins, loopback is no excuse: any local user could join as a node and so bypass them.
+  if (isInternodeOpen && (parts.logins !== null || !isLoopback(config.address))) {
+    const gain = parts.logins === null ? "" : " and read all data and password hashes without logging in"
+    const port = `/${config.address}:${config.listenPort}`
+    log.warn(`Whoever reaches ${port} may be a node${gain}: --cluster-secret-file keeps strangers out`)
+  }
   try {
     await ports.listener.listen(nativeAddress, config.nativePort, protocol.accept)
   } catch (error) {

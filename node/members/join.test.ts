@@ -3,6 +3,7 @@ import type { JoinNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { encodeControl } from "../metadata/control-message.ts"
 import { askToJoin, readQuestion } from "./join.ts"
+import { describeSelf } from "./membership.ts"
 
 const CONFIG = { clusterName: "c", address: "10.0.0.1", broadcastAddress: "10.0.0.1", listenPort: 7000, nativePort: 9042, seeds: ["10.0.0.1"], dataCenter: "dc1", rack: "r1", tokensPerNode: 16 } as Partial<NodeConfig> as NodeConfig
 
@@ -44,4 +45,16 @@ test("a question is read again, and nothing else is taken for one", async () => 
   expect(readQuestion(question)).toMatchObject({ tokens: 16, isFirst: true, node: { hostId: "own", listenAddress: "10.0.0.1", listenPort: 7000 } })
   for (let length = 0; length < question.length; length++) expect(readQuestion(question.subarray(0, length))).toBeNull()
   for (const wrong of [["join"], ["join", "null", 16, true], ["join", "{", 16, true], ["join", "{}", 16, true], ["leave", "{}", 16, true]]) expect(readQuestion(encodeControl(wrong))).toBeNull()
+})
+
+test("a question with a malformed descriptor or too many tokens is ignored", () => {
+  const read = (fields: object, tokens = 16): unknown =>
+    readQuestion(encodeControl(["join", JSON.stringify({ ...describeSelf(CONFIG, "own"), ...fields }), tokens, true]))
+  expect(read({})).not.toBeNull()
+  expect(read({}, 2 ** 30)).toBeNull()
+  const wrong = [
+    { listenAddress: "a\nb" }, { listenPort: 70_000 }, { listenPort: 1.5 }, { nativeAddress: null }, { nativePort: -1 },
+    { dataCenter: 1 }, { rack: {} }, { node: 2 ** 40 }, { node: "2" }, { releaseVersion: 5 },
+  ]
+  for (const fields of wrong) expect(read(fields), JSON.stringify(fields)).toBeNull()
 })

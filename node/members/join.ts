@@ -18,6 +18,7 @@ import { takesPendingRange } from "../../coordinator/cluster/pending-ranges.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
+import { isEndpoint } from "../../runtime/endpoint.ts"
 import type { JoinNetwork, NodeNetwork } from "../../runtime/network.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { type ControlMessage, decodeControl, encodeControl } from "../metadata/control-message.ts"
@@ -31,6 +32,8 @@ import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { NodePorts } from "../ports.ts"
 
 const MAX_HOPS = 3
+/** The largest value of --tokens. */
+const MAX_TOKENS = 256
 const MOVING: ControlMessage = ["later", "ownership is moving already: one node joins or leaves at a time"]
 
 export interface JoinQuestion {
@@ -90,11 +93,20 @@ export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
   const [, text, tokens, isFirst, replaced, hasJoined] = control
   try {
     const node = JSON.parse(String(text)) as NodeDescriptor
-    const isComplete = typeof node.hostId === "string" && typeof node.listenAddress === "string" && node.listenPort > 0 && Number.isInteger(tokens) && Number(tokens) >= 0
+    const hasTokenCount = Number.isInteger(tokens) && Number(tokens) >= 0 && Number(tokens) <= MAX_TOKENS
+    const isComplete = hasTokenCount && isDescriptor(node)
     return isComplete ? { node, tokens: Number(tokens), isFirst: isFirst === true, replaced: typeof replaced === "string" ? replaced : "", hasJoined: hasJoined === true } : null
   } catch {
     return null
   }
+}
+
+/** The descriptor goes into the metadata log, where a malformed field would reach every node at every start. */
+function isDescriptor(node: NodeDescriptor): boolean {
+  const texts = [node.hostId, node.dataCenter, node.rack, node.releaseVersion ?? ""]
+  const hasEndpoints = isEndpoint(node.listenAddress, node.listenPort) && isEndpoint(node.nativeAddress, node.nativePort)
+  const hasNumber = Number.isInteger(node.node) && node.node >= 0 && node.node < 2 ** 31
+  return hasEndpoints && hasNumber && node.listenPort > 0 && texts.every((text) => typeof text === "string")
 }
 
 /** What of a member answers others. */

@@ -12,7 +12,7 @@ import type { Lane, NodeId } from "../network.ts"
 import { LANE } from "../network.ts"
 import type { LinkFaults } from "./link-faults.ts"
 import { FrameError, frameOf, readFrame } from "./network-frame.ts"
-import { encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
+import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
 import type { Handshake } from "./network-handshake.ts"
 
 const MAX_TURN_BYTES = 1024 * 1024
@@ -115,6 +115,8 @@ export class IncomingLink {
   }
 
   #shakeHands(bytes: Buffer): void {
+    // Messages still arrive while the socket closes. A refused caller gets no second attempt.
+    if (this.#socket.readyState !== this.#socket.OPEN) return
     if (!this.#isProven) {
       this.#isProven = this.#options.isProof?.(bytes.toString("latin1", 0, PROOF_LENGTH + 1)) === true
       if (!this.#isProven) this.#refuse("it does not know this cluster's secret")
@@ -134,7 +136,7 @@ export class IncomingLink {
 
   #refuse(reason: string): void {
     this.#options.refused(reason)
-    this.#socket.close(REFUSED, reason.slice(0, 100))
+    this.#socket.close(REFUSED, closeReason(reason))
   }
 
   #deliverLater(peer: Handshake, bytes: Buffer, delayMs: number): void {
@@ -150,9 +152,12 @@ export class IncomingLink {
       if (peer.self === 0) this.#ask(bytes)
       else readFrame(bytes, this.#receive)
     } catch (error) {
-      if (!(error instanceof FrameError)) throw error
+      const isDamaged = error instanceof FrameError
+      // A question comes from a caller that is not a member, so no content of it may end this node.
+      if (!isDamaged && peer.self !== 0) throw error
       if (this.#figures !== null) this.#figures.damagedFrames++
-      this.#options.log(`connection from ${this.#remote} (node ${peer.self}) closed: ${error.message}`)
+      const reason = isDamaged ? error.message : String(error)
+      this.#options.log(`connection from ${this.#remote} (node ${peer.self}) closed: ${reason}`)
       this.#socket.terminate()
     }
   }

@@ -9,6 +9,8 @@
 // Two nodes talk when each one's version is at least the other's oldest: see "Releases side by side" in docs/formats.md.
 // A side that refuses closes the connection with code REFUSED and the reason as text.
 import msgpack from "msgpack-lite"
+import { utf8Prefix } from "../bounded-text.ts"
+import { isEndpoint } from "../endpoint.ts"
 import type { NodeId } from "../network.ts"
 
 /**
@@ -22,6 +24,8 @@ const OLDEST_VERSION = 4
 export const MAX_HANDSHAKE_SIZE = 4096
 /** WebSocket close code: the handshake was refused, the reason says why. */
 export const REFUSED = 4001
+/** RFC 6455 allows 125 bytes in a control frame, and the close code takes two. `ws` throws for a longer reason. */
+const MAX_CLOSE_REASON_BYTES = 123
 const MAGIC = "belvedere"
 
 export interface Handshake {
@@ -49,13 +53,20 @@ export function readHandshake(bytes: Buffer, own: Handshake): Handshake | string
   }
   if (!Array.isArray(fields) || fields[0] !== MAGIC) return "this is no handshake"
   const [, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest = version] = fields as unknown[]
-  const isCompatible = isCount(version) && isCount(oldest) && version >= OLDEST_VERSION && oldest <= TRANSPORT_VERSION
-  if (!isCompatible) return `transport version ${String(version)}, ours is ${TRANSPORT_VERSION}`
+  if (!isCount(version) || !isCount(oldest)) return "a malformed handshake"
+  const isCompatible = version >= OLDEST_VERSION && oldest <= TRANSPORT_VERSION
+  if (!isCompatible) return `transport version ${version}, ours is ${TRANSPORT_VERSION}`
   if (typeof clusterName !== "string" || typeof hostId !== "string" || !isCount(self) || !isCount(incarnation)) return "a malformed handshake"
   if (typeof clusterId !== "string" || typeof address !== "string" || !isCount(port)) return "a malformed handshake"
   if (clusterName !== own.clusterName) return `cluster name "${clusterName.slice(0, 40)}", ours is "${own.clusterName.slice(0, 40)}"`
   if (clusterId !== own.clusterId && clusterId !== "" && own.clusterId !== "") return `cluster id ${clusterId.slice(0, 36)}, ours is ${own.clusterId}`
+  if (!isEndpoint(address, port)) return `invalid address ${JSON.stringify(`${address.slice(0, 60)}:${port}`)}`
   return { clusterName, self, hostId, incarnation, clusterId, address, port }
+}
+
+/** As much of a refusal as fits into a close frame. */
+export function closeReason(refusal: string): string {
+  return utf8Prefix(refusal, MAX_CLOSE_REASON_BYTES)
 }
 
 function isCount(value: unknown): value is number {

@@ -143,6 +143,16 @@ export class OutgoingLink {
     const { address, port, faults } = this.#options
     if (faults.isCut(address, port)) return this.#connectLater()
     this.#counts.attempts++
+    try {
+      this.#dial()
+    } catch (error) {
+      this.#report((error as Error).message)
+      this.#connectLater()
+    }
+  }
+
+  #dial(): void {
+    const { address, port } = this.#options
     const socket = dial(address, port, this.#options.own(), {
       open: (other) => this.#opened(other),
       message: () => socket.terminate(),

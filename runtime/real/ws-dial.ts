@@ -2,7 +2,7 @@
 import { WebSocket } from "ws"
 import { type LinkSecurity, NONCE_HEADER, OPEN_LINKS, PROOF_HEADER, isProof, newNonce, proofOf } from "./cluster-secret.ts"
 import { MAX_FRAME_SIZE } from "./network-frame.ts"
-import { encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
+import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
 import type { Handshake } from "./network-handshake.ts"
 
 /** How long connecting may take, the handshake's answer included. */
@@ -17,7 +17,7 @@ export interface DialHandlers {
   close(reason: string | null): void
 }
 
-/** Connects and shakes hands as `own`. Close it with `terminate` or `close`. */
+/** Connects and shakes hands as `own`. Close it with `terminate` or `close`. Throws for a malformed address. */
 export function dial(address: string, port: number, own: Handshake, handlers: DialHandlers, { secret, tls, verifiesEndpoint }: LinkSecurity = OPEN_LINKS): WebSocket {
   const host = address.includes(":") ? `[${address}]` : address
   const nonce = newNonce()
@@ -50,7 +50,7 @@ export function dial(address: string, port: number, own: Handshake, handlers: Di
     const peer = readHandshake(bytes, own)
     if (typeof peer === "string") {
       failure ??= `refused the other side: ${peer}`
-      socket.close(REFUSED, peer.slice(0, 100))
+      socket.close(REFUSED, closeReason(peer))
       return
     }
     isOpen = true

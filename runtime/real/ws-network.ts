@@ -110,7 +110,10 @@ export class WsNetwork implements NodeNetwork {
     const refuse = (_request: IncomingMessage, response: ServerResponse): void => void response.writeHead(426).end("Belvedere's internode port speaks WebSocket\n")
     const server = tls === null ? createServer(refuse) : serverWithTls(tls, needsCertificates, refuse)
     this.#server = server
-    const sockets = new WebSocketServer({ server, perMessageDeflate: false, skipUTF8Validation: true, maxPayload: MAX_FRAME_SIZE })
+    const sockets = new WebSocketServer({
+      server, perMessageDeflate: false, skipUTF8Validation: true, maxPayload: MAX_FRAME_SIZE,
+      verifyClient: ({ req }, done) => done(!this.#refusesBrowser(req), 403),
+    })
     const nonces = new WeakMap<IncomingMessage, string>()
     sockets.on("headers", (headers, request) => {
       const nonce = newNonce()
@@ -277,6 +280,16 @@ export class WsNetwork implements NodeNetwork {
       this.#incomingFigures.set(node, figures)
     }
     return figures
+  }
+
+  /**
+   * Browsers let any web page open a WebSocket to any address, loopback included, and always name the page's origin.
+   * Nodes send no origin.
+   */
+  #refusesBrowser({ headers, socket }: IncomingMessage): boolean {
+    if (headers.origin === undefined && headers["sec-websocket-origin"] === undefined) return false
+    this.#logRefusal(`${socket.remoteAddress}:${socket.remotePort}`, "web pages may not use the internode port")
+    return true
   }
 
   #accept(socket: WebSocket, remote: string, isProof: ((message: string) => boolean) | null): IncomingLink {
