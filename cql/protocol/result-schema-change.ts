@@ -1,7 +1,7 @@
 // RESULT of kind Schema_change: <change><target><options> (section 4.2.5.5). An EVENT carries the same.
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { SchemaEvent } from "../request.ts"
-import { writeString, writeStringList } from "./primitives.ts"
+import { writeMessage, writeMessageList, writeString } from "./primitives.ts"
 import { RESULT_KIND } from "./result-kind.ts"
 import { hasFunctionTargets } from "./version.ts"
 
@@ -22,6 +22,7 @@ export function writeSchemaChange(out: ByteWriter, version: number, event: Schem
   writeString(out, event.change)
   writeString(out, event.target)
   writeString(out, event.keyspace)
-  if (event.target !== "KEYSPACE") writeString(out, event.name)
-  if (isFunction) writeStringList(out, event.argumentTypes ?? [])
+  // A signature, or a name that an older release accepted, may not fit. Drivers then miss one refresh.
+  if (event.target !== "KEYSPACE") writeMessage(out, event.name)
+  if (isFunction) writeMessageList(out, event.argumentTypes ?? [])
 }

@@ -9,6 +9,7 @@ import type { CreateAggregateStatement, DropAggregateStatement } from "../langua
 import type { SchemaPlan } from "../plan.ts"
 import { BindVariables, NO_VALUES } from "../statements/bind-variables.ts"
 import { compileTerm } from "../statements/compile-term.ts"
+import { checkNameSize } from "./columns.ts"
 import { findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "./edit.ts"
 import { findDropped, functionChange, refuseFrozen, refuseSystem, sorted } from "./functions.ts"
 import { resolveType, typeNodeText } from "./types.ts"
@@ -20,6 +21,7 @@ type Transform = SchemaPlan["transform"]
 export function createAggregate(statement: CreateAggregateStatement, session: string | null, functions: FunctionContext): Transform {
   const keyspaceName = keyspaceOf(statement.aggregate, session)
   const { name } = statement.aggregate
+  checkNameSize("Aggregate", name)
   return (schema, descriptor) => {
     refuseSystem(schema, descriptor, keyspaceName)
     if (statement.ifNotExists && statement.orReplace) throw new InvalidRequestError("Cannot use both 'OR REPLACE' and 'IF NOT EXISTS' directives")

@@ -9,6 +9,7 @@ import type { CreateFunctionStatement, DropFunctionStatement } from "../language
 import type { TypeNode } from "../language/ast-terms.ts"
 import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { ScriptError, type ScriptHost, type ScriptLanguage } from "../scripts/script-host.ts"
+import { checkNameSize } from "./columns.ts"
 import { findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "./edit.ts"
 import { tablesMaskedBy } from "./masks.ts"
 import { resolveType, typeNodeText } from "./types.ts"
@@ -27,6 +28,7 @@ const JAVA_WORDS = new RegExp(`^(?:${[
 export function createFunction(statement: CreateFunctionStatement, session: string | null, functions: FunctionContext): Transform {
   const keyspaceName = keyspaceOf(statement.function, session)
   const { name } = statement.function
+  checkNameSize("Function", name)
   return (schema, descriptor) => {
     refuseSystem(schema, descriptor, keyspaceName)
     if (statement.ifNotExists && statement.orReplace) throw new InvalidRequestError("Cannot use both 'OR REPLACE' and 'IF NOT EXISTS' directives")

@@ -7,6 +7,7 @@ import { InvalidRequestError } from "../errors.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
 import type { AlterTypeStatement, CreateTypeStatement, DropTypeStatement, TypeField } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
+import { checkNameSize } from "./columns.ts"
 import { changed, checkModifiable, findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace, withType } from "./edit.ts"
 import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "./types.ts"
 import { checkTypeChange } from "../views/view-dependencies.ts"
@@ -20,6 +21,7 @@ export function createType(statement: CreateTypeStatement, session: string | nul
   const keyspaceName = keyspaceOf(statement.type, session)
   const name = statement.type.name
   if (RESERVED_TYPE_NAMES.has(name)) throw new InvalidRequestError(`Invalid (reserved) user type name ${name}`)
+  checkNameSize("Type", name)
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `CREATE <all tables in ${keyspaceName}>`)
     const keyspace = findKeyspace(descriptor, keyspaceName)
@@ -39,6 +41,7 @@ export function createType(statement: CreateTypeStatement, session: string | nul
 }
 
 function resolveField(field: TypeField, keyspace: KeyspaceDescriptor): Field {
+  checkNameSize("Field", field.name)
   if (isCounterNode(field.type)) throw new InvalidRequestError("A user type cannot contain counters")
   if (field.type.kind === "user") throw new InvalidRequestError("A user type cannot contain non-frozen UDTs")
   return { name: field.name, type: resolveType(field.type, typeScope(keyspace)) }
@@ -132,6 +135,7 @@ function tablesWithKey(keyspace: KeyspaceDescriptor, type: string): string[] {
 function renamedFields(renames: readonly { readonly from: string; readonly to: string }[], ifExists: boolean, type: TypeDescriptor, keyspace: string): readonly Field[] {
   const fields = [...type.fields]
   for (const { from, to } of renames) {
+    checkNameSize("Field", to)
     const index = fields.findIndex((field) => field.name === from)
     if (index < 0) {
       if (ifExists) continue
