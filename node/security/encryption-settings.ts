@@ -4,8 +4,8 @@
 //
 // Keystores are PEM files with key and certificates, as for Cassandra's PEMBasedSslContextFactory, or PKCS #12; truststores are PEM.
 import { readFileSync } from "node:fs"
-import { createRequire } from "node:module"
 import type { TlsFilesOptions } from "../../runtime/real/tls-files.ts"
+import { parseYaml } from "../settings/parse-yaml.ts"
 
 export interface EncryptionSettings {
   readonly files: TlsFilesOptions
@@ -27,9 +27,7 @@ const KNOWN = { client: [...COMMON, "optional"], server: [...COMMON, "internode_
 export function encryptionSettings(side: "client" | "server", text: string | undefined): EncryptionSettings | null {
   if (text === undefined) return null
   const name = `${side}_encryption_options`
-  // Most nodes start without it.
-  const { parse } = createRequire(import.meta.url)("yaml") as { parse(text: string): unknown }
-  const given = parse(text)
+  const given = parseYaml(text)
   if (typeof given !== "object" || given === null || Array.isArray(given)) throw new Error(`${name}: expected settings, as in {enabled: true, keystore: node.pem}`)
   const options = given as Readonly<Record<string, unknown>>
   const unknown = Object.keys(options).filter((key) => !KNOWN[side].includes(key))

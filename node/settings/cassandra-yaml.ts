@@ -3,11 +3,11 @@
 // known here is named in one warning and no reason not to start; a known setting with a value that makes no sense is one.
 import { existsSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
-import { parse } from "yaml"
 import { chosenCategories } from "../../coordinator/statements/audit.ts"
 import { GUARDRAIL_SETTINGS } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
+import { parseYaml } from "./parse-yaml.ts"
 
 export interface YamlWords {
   readonly words: readonly string[]
@@ -111,7 +111,7 @@ const OLD_UNITS: Readonly<Record<string, string>> = { _in_ms: "ms", _in_mb: "MiB
 export function readCassandraYaml(path: string): YamlWords {
   let settings: unknown
   try {
-    settings = parse(readFileSync(path, "utf8"))
+    settings = parseYaml(readFileSync(path, "utf8"))
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`)
   }

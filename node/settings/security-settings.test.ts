@@ -44,3 +44,10 @@ test("a secret is the first line of its file, and not a short one", () => {
   writeFileSync(path, "short\n")
   expect(() => secretOf(path)).toThrow("at least 16 characters")
 })
+
+test.each(["@hunter", "*hunter", "!hunter x", "|hunter"])("the YAML password %s is refused, not shown", (given) => {
+  const text = `enabled: true\nkeystore: n.p12\nkeystore_password: ${given}`
+  const read = (): unknown => encryptionSettings("client", text)
+  expect(read).toThrow("invalid YAML")
+  expect(read).not.toThrow("hunter")
+})
