@@ -57,6 +57,8 @@ export interface ClientState {
   readonly role: string | null
   /** The role as it was when the client last asked for something; see coordinator/statements/access.ts. */
   knownRole?: KnownRole | null
+  /** The metadata epoch at which the password was checked. A role that is created later is another role. */
+  loginEpoch?: number | null
   readonly driverName: string
   readonly driverVersion: string
   /** False: its connection has ended, or so much waits for it that large answers are refused. */

@@ -26,6 +26,15 @@ export interface RoleDescriptor {
   readonly dataCenters: readonly string[] | null
   /** ACCESS FROM CIDRS; absent or null: from everywhere. */
   readonly cidrGroups?: readonly string[] | null
+  /** The roles epoch before its creation: tells roles of one name apart. Absent for the first role and older ones. */
+  readonly createdAfter?: number
+}
+
+/** Seals the paging states of clients that may not see masked columns. Never shown to clients. */
+export interface PagingKey {
+  readonly secret: string
+  /** Until then plain states are accepted too, for queries that began before the key existed. */
+  readonly plainUntilMicros: number
 }
 
 /** ADD IDENTITY: who comes with a certificate of this name is this role. */
@@ -40,6 +49,8 @@ export interface RolesDescriptor {
   readonly identities: readonly RoleIdentity[]
   /** Absent: none. */
   readonly cidrGroups?: readonly CidrGroup[]
+  /** Absent: paging states are not sealed yet. */
+  readonly pagingKey?: PagingKey
 }
 
 export const NO_ROLES: RolesDescriptor = { roles: [], identities: [] }
@@ -94,14 +105,18 @@ export interface RolesPatch {
   readonly dropped: readonly string[]
   readonly identities: readonly RoleIdentity[]
   readonly cidrGroups?: readonly CidrGroup[]
+  readonly pagingKey?: PagingKey
 }
 
+/** An existing paging key is kept, also when roles are restored from a backup. */
 export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): RolesPatch {
+  const pagingKey = before.pagingKey ?? after.pagingKey
   return {
     changed: after.roles.filter((role) => JSON.stringify(findRole(before, role.name)) !== JSON.stringify(role)),
     dropped: before.roles.filter(({ name }) => findRole(after, name) === null).map(({ name }) => name),
     identities: after.identities,
     ...(after.cidrGroups === undefined ? {} : { cidrGroups: after.cidrGroups }),
+    ...(pagingKey === undefined ? {} : { pagingKey }),
   }
 }
 

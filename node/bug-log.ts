@@ -1,11 +1,12 @@
 // What nobody expected, told and counted: the log gets the stack and what was being done, /health the number.
-import { withoutPasswords } from "../cql/language/redaction.ts"
+import { REDACTED, withoutPasswords } from "../cql/language/redaction.ts"
+import { truncated } from "../runtime/bounded-text.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { Log } from "./log.ts"
 
 /** A client that repeats its request must not fill the disk. */
 const MOST_PER_SECOND = 10
-const MOST_CHARACTERS = 2_000
+const MAX_TEXT_BYTES = 2_000
 
 export class BugLog {
   /** Since the start. */
@@ -31,7 +32,18 @@ export class BugLog {
       this.#inSecond = 0
     }
     if (++this.#inSecond > MOST_PER_SECOND) return
-    const text = doing.length > MOST_CHARACTERS ? `${doing.slice(0, MOST_CHARACTERS)}...` : doing
-    this.#log.error(`Unexpected exception during request; ${withoutPasswords(text)}: ${error instanceof Error ? (error.stack ?? String(error)) : String(error)}`)
+    const text = withoutPasswords(doing)
+    const report = text === doing ? reportOf(error) : withoutMessage(error)
+    this.#log.error(`Unexpected exception during request; ${truncated(text, MAX_TEXT_BYTES)}: ${report}`)
   }
+}
+
+function reportOf(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? String(error)) : String(error)
+}
+
+/** The message may quote a statement that holds a password. */
+function withoutMessage(error: unknown): string {
+  const frames = reportOf(error).split("\n").filter((line) => line.startsWith("    at "))
+  return [`${error instanceof Error ? error.name : "Error"}: ${REDACTED}`, ...frames].join("\n")
 }

@@ -68,9 +68,14 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   if (parts.logins === null && !isLoopback(nativeAddress)) log.warn(`Whoever reaches /${nativeAddress}:${config.nativePort} may do everything: --authenticator PasswordAuthenticator asks for passwords`)
   // Before the wait: whoever asks meanwhile must not open it as well.
   parts.isBinaryOpen = true
-  const { clientEncryption, serverEncryption, clusterSecret } = config.security ?? OPEN
+  const { clientEncryption, serverEncryption, clusterSecret, adminToken } = config.security ?? OPEN
   if (parts.logins !== null && clientEncryption === null && !isLoopback(nativeAddress)) {
     log.info("Passwords and data of clients travel in the clear: --client-encryption-options turns on TLS")
+  }
+  for (const [option, secret] of [["--cluster-secret-file", clusterSecret], ["--admin-token-file", adminToken]]) {
+    // Refusing it, or decoding it otherwise, would cut this node off from those that use the same file.
+    if (secret?.includes("\uFFFD") !== true) continue
+    log.warn(`${option}: bytes that are not UTF-8 all count as one character, which weakens the secret. Use hex digits`)
   }
   const isInternodeOpen = serverEncryption?.clientCertificates !== "required" && clusterSecret === null
   // With logins, loopback is no excuse: any local user could join as a node and so bypass them.

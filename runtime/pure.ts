@@ -1,7 +1,7 @@
 // The part of Node.js that every folder may use: synchronous pure functions, and nothing that reads a clock,
 // a disk, a network or a random source.
 import { Buffer, isUtf8 } from "node:buffer"
-import { createHash, hash as hashOnce } from "node:crypto"
+import { createCipheriv, createDecipheriv, createHash, createHmac, hash as hashOnce } from "node:crypto"
 import { createRequire } from "node:module"
 import { constants, crc32 as zlibCrc32, deflateSync, inflateSync, zstdCompressSync, zstdDecompressSync } from "node:zlib"
 import { Lz4, MAX_BYTES as LZ4_MAX_BYTES } from "./lz4.ts"
@@ -51,6 +51,31 @@ export function md5Text(bytes: Uint8Array | string): string {
 export function digest(algorithm: string, bytes: Uint8Array): Buffer | null {
   try {
     return createHash(algorithm).update(bytes).digest()
+  } catch {
+    return null
+  }
+}
+
+const TAG_BYTES = 16
+/** Each salt gives another key, so the nonce can be constant. */
+const NONCE = Buffer.alloc(12)
+
+function keyOf(secret: string, salt: Uint8Array): Buffer {
+  return createHmac("sha256", secret).update(salt).digest()
+}
+
+/** AES-256-GCM: the ciphertext, then the tag. REQUIRES: the salt is used once. */
+export function encrypt(secret: string, salt: Uint8Array, plain: Uint8Array): Buffer {
+  const cipher = createCipheriv("aes-256-gcm", keyOf(secret, salt), NONCE)
+  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()])
+}
+
+/** Null: `encrypt` did not make these bytes with this secret and salt. */
+export function decrypt(secret: string, salt: Uint8Array, sealed: Uint8Array): Buffer | null {
+  try {
+    const decipher = createDecipheriv("aes-256-gcm", keyOf(secret, salt), NONCE, { authTagLength: TAG_BYTES })
+    decipher.setAuthTag(sealed.subarray(-TAG_BYTES))
+    return Buffer.concat([decipher.update(sealed.subarray(0, -TAG_BYTES)), decipher.final()])
   } catch {
     return null
   }

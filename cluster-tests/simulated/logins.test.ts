@@ -1,7 +1,8 @@
 // Roles live where the schema lives: no node that dies or loses its disk takes them along.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
+import { openBinary } from "../../node/start-node.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { boundValues } from "../../simulation/simulated-client.ts"
 
@@ -121,4 +122,40 @@ test("who guesses passwords waits longer each time, many at once as well; other 
   expect(clock.monotonicMs() - nowMs).toBeLessThan(100)
   const flood = await cluster.wait(Promise.allSettled(Array.from({ length: 300 }, (_, index) => logins.logIn("cassandra", "flood", `10.0.1.${index}:1`))))
   expect(flood.filter((result) => result.status === "rejected" && (result.reason as Error).message === "Too many clients log in at once")).toHaveLength(100)
+})
+
+test("a password that bcrypt would shorten or confuse with others is refused; existing ones still log in", async () => {
+  const cluster = await start(50)
+  const refusals = [
+    ["é".repeat(37), "Password must not be longer than 72 bytes"], ["a\0a", "Password must not contain NUL"],
+    ["caf\uFFFD", "Password must not contain U+FFFD"],
+  ] as const
+  await ask(cluster, 1, `CREATE ROLE u WITH LOGIN = true AND PASSWORD = '${"é".repeat(36)}'`)
+  for (const [given, message] of refusals) {
+    for (const statement of ["ALTER ROLE u WITH PASSWORD =", "CREATE USER v WITH PASSWORD"]) {
+      await expect(ask(cluster, 1, `${statement} '${given}'`)).rejects.toThrow(message)
+    }
+    const hash = await cluster.wait(cluster.node(1).parts.logins!.hashPassword(given))
+    await ask(cluster, 1, `ALTER ROLE u WITH HASHED PASSWORD = '${hash}'`)
+    expect(await logIn(cluster, 2, "u", given)).toBe("u")
+  }
+})
+
+test("the first superuser's password is checked as well", async () => {
+  await expect(start(51, { superuserPassword: "a".repeat(73) })).rejects.toThrow("must not be longer than 72 bytes")
+})
+
+test("with logins and no cluster secret a node warns on loopback too, and of a secret that is not text", async () => {
+  const warningsWith = async (clusterSecret: string | null): Promise<unknown[]> => {
+    const { parts } = (await start(52)).node(1)
+    const warn = vi.fn()
+    const config = { ...parts.config, address: "127.0.0.1", security: { ...SECURITY, clusterSecret } }
+    const ports = { ...parts.ports, listener: { listen: () => Promise.resolve({ port: 9042 }) } }
+    const log = { ...parts.log, warn }
+    await openBinary({ ...parts, config, ports, log, isBinaryOpen: false } as unknown as typeof parts)
+    return warn.mock.calls.flat()
+  }
+  expect(await warningsWith(null)).toEqual([expect.stringContaining("password hashes")])
+  expect(await warningsWith("a secret of the cluster")).toEqual([])
+  expect(await warningsWith("random bytes: \uFFFD\uFFFD")).toEqual([expect.stringContaining("weakens the secret")])
 })

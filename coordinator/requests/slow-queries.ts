@@ -1,6 +1,7 @@
 // Clients' requests that took long: for system_views.slow_queries. The last ones are kept, each text once for a table: how often it
 // was slow, and how slow.
 import type { TableId } from "../../data/schema.ts"
+import { loggedText } from "./logged-text.ts"
 
 export interface SlowQuery {
   readonly table: TableId
@@ -16,7 +17,7 @@ export interface SlowQuery {
 /** Cassandra's slow_query_log_timeout. */
 export const DEFAULT_SLOW_QUERY_MS = 500
 const MOST = 1000
-const MOST_CHARACTERS = 2000
+const MAX_QUERY_BYTES = 2000
 
 export class SlowQueries {
   /** Milliseconds from which on a request is slow; 0: none is. */
@@ -26,8 +27,7 @@ export class SlowQueries {
 
   /** `statement`: as Reply.statement, which a batch has several of. */
   add(table: TableId, statement: string | readonly string[] | null, tookMs: number, nowMicros: number): void {
-    const text = typeof statement === "string" ? statement : (statement ?? []).join("; ")
-    const query = text.length > MOST_CHARACTERS ? `${text.slice(0, MOST_CHARACTERS)}...` : text
+    const query = loggedText(typeof statement === "string" ? [statement] : (statement ?? []), MAX_QUERY_BYTES).text
     const key = `${table} ${query}`
     const known = this.#queries.get(key) ?? { table, query, atMicros: 0, times: 0, minMs: Infinity, maxMs: 0, sumMs: 0 }
     known.atMicros = nowMicros

@@ -18,6 +18,7 @@
 //   20      × events: 16 bytes event id (its time is when it happened), u32 elapsed microseconds, u16 size, activity in UTF-8
 // Versions: 1: this one. What is bad about it: a part tells nothing until it ends.
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
+import { utf8Prefix } from "../../runtime/bounded-text.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -163,7 +164,7 @@ function writeReport({ session, asked, events }: TraceReport, out: ByteWriter): 
   out.uint16(Math.min(asked, 0xffff))
   out.uint16(events.length)
   for (const { id, elapsedMicros, activity } of events) {
-    const text = Buffer.from(activity).subarray(0, MAX_ACTIVITY_BYTES)
+    const text = Buffer.from(utf8Prefix(activity, MAX_ACTIVITY_BYTES))
     out.bytes(id)
     out.uint32(Math.min(elapsedMicros, 0x7fffffff))
     out.uint16(text.length)

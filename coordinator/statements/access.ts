@@ -9,7 +9,8 @@ import { resourceText, tableResource } from "../../cql/roles/resources.ts"
 import { addressOf, groupsOfAddress } from "../../data/cidr.ts"
 import { type Permission, type RolesDescriptor, rolesOf } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"
-import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
+import type { Snapshot } from "../cluster/cluster-metadata.ts"
+import { RoleLifetimes, type RoleSource } from "./role-lifetimes.ts"
 
 /** From where roles may come. */
 export interface NetworkRules {
@@ -22,7 +23,7 @@ export interface NetworkRules {
 
 export interface AccessDeps {
   readonly network: NetworkRules
-  readonly metadata: ClusterMetadata
+  readonly metadata: RoleSource
   /** Of this node. */
   readonly dataCenter: string
   /** CassandraAuthorizer: a role may do what it was granted. */
@@ -31,23 +32,29 @@ export interface AccessDeps {
 
 export class Access {
   readonly #deps: AccessDeps
+  readonly #lifetimes: RoleLifetimes
   #roles: KnownRoles
 
   constructor(deps: AccessDeps) {
     this.#deps = deps
+    this.#lifetimes = new RoleLifetimes(deps.metadata)
     this.#roles = new KnownRoles(deps.metadata.current().roles)
   }
 
   /** The role of a client that has logged in. Throws when it was dropped, or may not be here any more. */
   roleOf(client: ClientState): KnownRole {
     const { metadata, dataCenter, network } = this.#deps
-    const { roles } = metadata.current()
+    const { roles, epoch } = metadata.current()
     const known = client.knownRole ?? null
     if (known !== null && known.roles === roles) return known
     if (roles !== this.#roles.descriptor) this.#roles = new KnownRoles(roles)
     const role = client.role === null ? null : this.#roles.get(client.role)
     if (role === null || !role.own.canLogin || (network.checksDataCenters && role.own.dataCenters?.includes(dataCenter) === false)) {
       throw unauthorized(`You do not have access to this datacenter (${dataCenter})`)
+    }
+    client.loginEpoch ??= epoch
+    if (this.#lifetimes.isNewerThan(role.own.name, client.loginEpoch)) {
+      throw unauthorized(`Role ${role.own.name} was dropped after this connection logged in: log in again`)
     }
     const outside = network.cidrMode === "ENFORCE" ? cidrRefusal(roles, role.own.name, client.remote, network.checksSuperuserCidrs) : null
     if (outside !== null) throw outside

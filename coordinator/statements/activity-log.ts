@@ -5,11 +5,11 @@
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TraceEvent, TraceReport } from "../requests/trace-parts.ts"
-import { withoutPasswords } from "../../cql/language/redaction.ts"
 
 export const MAX_ACTIVITY = 100_000
-/** Stands in a statement where its password was. */
-const HIDDEN = "*******"
+/** The log may take this many bytes for each entry of its capacity, and at least MIN_BUDGET_BYTES in all. */
+const BUDGET_BYTES_PER_ENTRY = 4096
+const MIN_BUDGET_BYTES = 16 * 1024 * 1024
 /** What drivers ask by themselves, and the question for this log. */
 const SYSTEM_READ = /^\s*select\s[^']*?\bfrom\s+"?system(_schema|_views|_virtual_schema|_traces)?"?\./i
 
@@ -23,12 +23,17 @@ export interface LoggedSession {
   readonly session: Buffer
   readonly coordinator: NodeId
   readonly description: { readonly parameters: ReadonlyMap<string, string>; readonly startedAtMicros: number }
-  readonly statements: readonly string[]
+  /** Without passwords, and truncated. */
+  readonly statement: string
   readonly events: readonly NodeEvent[]
   /** 0: it still runs. */
   readonly durationMicros: number
   readonly error: string | null
   readonly isForTables: boolean
+  /** An estimate of the memory that it holds. */
+  readonly sizeBytes: number
+  /** Called with each increase of `sizeBytes`. */
+  onGrowth: ((bytes: number) => void) | null
   reported(from: NodeId, report: TraceReport): void
 }
 
@@ -52,6 +57,11 @@ export class ActivityLog {
   readonly #sessions = new Map<string, LoggedSession>()
   #capacity = 0
   #dropped = 0
+  #bytes = 0
+  readonly #grown = (bytes: number): void => {
+    this.#bytes += bytes
+    this.#evict()
+  }
 
   /** 0: the log is off. */
   get capacity(): number {
@@ -61,17 +71,27 @@ export class ActivityLog {
   /** The oldest entries go until the rest fits. */
   resize(capacity: number): void {
     this.#capacity = capacity
-    for (const id of this.#sessions.keys()) {
-      if (this.#sessions.size <= capacity) break
+    this.#evict()
+  }
+
+  #evict(): void {
+    const budgetBytes = Math.max(MIN_BUDGET_BYTES, this.#capacity * BUDGET_BYTES_PER_ENTRY)
+    const fits = (): boolean => this.#sessions.size <= this.#capacity && this.#bytes <= budgetBytes
+    if (fits()) return
+    for (const [id, session] of this.#sessions) {
       this.#sessions.delete(id)
+      this.#bytes -= session.sizeBytes
+      session.onGrowth = null
       this.#dropped++
+      if (fits()) return
     }
   }
 
   add(session: LoggedSession): void {
-    if (this.#capacity === 0 || SYSTEM_READ.test(session.description.parameters.get("query") ?? "")) return
+    if (this.#capacity === 0 || SYSTEM_READ.test(session.statement)) return
     this.#sessions.set(session.session.toString("latin1"), session)
-    this.resize(this.#capacity)
+    session.onGrowth = this.#grown
+    this.#grown(session.sizeBytes)
   }
 
   find(id: Buffer): LoggedSession | undefined {
@@ -85,7 +105,7 @@ export class ActivityLog {
 }
 
 function entryOf(session: LoggedSession, sequence: number, nameOf: (node: NodeId) => string): ActivityEntry {
-  const { description: { parameters, startedAtMicros }, events } = session
+  const { description: { parameters, startedAtMicros }, events, statement, error } = session
   /** What the pattern captures, and on which node; each pair once. */
   const found = (pattern: RegExp): (readonly [string, string])[] => [...new Map(events.flatMap(({ from, event }) => {
     const what = pattern.exec(event.activity)?.[1]
@@ -96,11 +116,8 @@ function entryOf(session: LoggedSession, sequence: number, nameOf: (node: NodeId
   const others = viewUpdates.map(({ view }) => view.slice(view.indexOf(".") + 1))
   if (found(/^(Determining replicas for atomic batch)/).length > 0) others.push("batches")
   const served = [...found(/^Adding to (.+) memtable/).filter(([table]) => !others.includes(table)), ...found(/^(Read) \d+ live rows/)]
-  const statement = parameters.get("query") ?? `BATCH ${session.statements.map((text) => withoutPasswords(text)).join("; ")}`
   return {
-    sequence, startedAtMicros, statement, durationMicros: session.durationMicros || null,
-    // A syntax error quotes the statement.
-    error: session.error !== null && statement.includes(HIDDEN) ? HIDDEN : session.error,
+    sequence, startedAtMicros, statement, durationMicros: session.durationMicros || null, error,
     values: [...parameters].filter(([name]) => name.startsWith("bound_var_")).map(([, value]) => value),
     consistency: parameters.get("consistency_level") ?? "", coordinator: nameOf(session.coordinator),
     replicas: [...new Set(served.map(([, node]) => node))], viewUpdates,

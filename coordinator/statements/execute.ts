@@ -9,8 +9,7 @@
 // 4. Schema statements, TRUNCATE, conditional updates, writes that read first and traced requests may take promises.
 import type { ScriptHost } from "../../cql/scripts/script-host.ts"
 import { InvalidRequestError, type WriteType } from "../../cql/errors.ts"
-import { withoutPasswords } from "../../cql/language/redaction.ts"
-import type { BatchPlan, CasRequest, DescribePlan, DirectSelect, EncodeContext, Prepared, PriorRows, ReadPlan, RolePlan, WritePlan } from "../../cql/plan.ts"
+import type { BatchPlan, CasRequest, DirectSelect, EncodeContext, Prepared, PriorRows, ReadPlan, RolePlan, WritePlan } from "../../cql/plan.ts"
 import { ownValues } from "../../cql/own-values.ts"
 import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
@@ -31,13 +30,14 @@ import { validateForCas, validateForCasCommit, validateForCounters, validateForR
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
 import { type GuardrailDeps, RequestGuardrails } from "../guardrails/request-guardrails.ts"
+import { MaskedPaging, type PlainRead } from "./masked-paging.ts"
 import type { Executor } from "./newest-schema.ts"
 import { type CachedStatement, PreparedCache } from "./prepared-cache.ts"
 import { PreparedStatements } from "./prepared-statements.ts"
 import { checkBatchTables } from "../../cql/writes/batch.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import { ownOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
-import { rangeOwnership } from "../cluster/range-ownership.ts"
+import { executeDescribe } from "./describe-execution.ts"
 import { oversizedMutation } from "../requests/mutation-size.ts"
 import { OPERATION, RequestLatencies } from "../requests/request-latencies.ts"
 import { type RoleExecutionDeps, executeRoleStatement } from "./role-execution.ts"
@@ -91,8 +91,6 @@ const MAX_QUERIES_BYTES = 64 * 1024 * 1024
 const MOST_MARKERS = 0xffff
 /** Longer texts are mostly data. */
 const MAX_CACHED_TEXT = 2_000
-const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
-const SNITCH = "org.apache.cassandra.locator.SimpleSnitch"
 /** A buffer that once held a huge mutation is given back. */
 const MAX_KEPT_BYTES = 1024 * 1024
 
@@ -112,6 +110,7 @@ export class StatementExecutor implements Executor {
   readonly #guardrails: RequestGuardrails | null
   readonly #batchLimits: BatchLimits
   readonly #readPlans: ReadPlans
+  readonly #maskedPaging: MaskedPaging
   /** Shorter mutations need no check. */
   readonly #suspectBytes: number
   #writer = new MutationWriter(64 * 1024)
@@ -136,6 +135,7 @@ export class StatementExecutor implements Executor {
     this.#batches = new BatchWriter(coordinator)
     this.#access = deps.logins === undefined ? null : new Access({ metadata, ...deps.logins })
     this.#readPlans = new ReadPlans(deps, this.#access)
+    this.#maskedPaging = new MaskedPaging(deps, this.#access)
     const isGuarded = (client: ClientState): boolean => this.#access?.roleOf(client).isSuper === false
     this.#guardrails = deps.guardrails === undefined ? null : new RequestGuardrails(deps.guardrails, { ...deps, isGuarded })
     this.#batchLimits = batchLimits(deps.guardrails)
@@ -196,7 +196,7 @@ export class StatementExecutor implements Executor {
     }
     const session = this.#tracing.begin(reply, { name: "Execute CQL3 query", query: text }, options)
     this.#traced(session, () => {
-      session.event(`Parsing ${withoutPasswords(text)}`)
+      session.event(`Parsing ${session.statement}`)
       const statement = this.#compiled(text, keyspace)
       session.event("Preparing statement")
       this.#run(statement, options, reply, null, session)
@@ -205,6 +205,7 @@ export class StatementExecutor implements Executor {
 
   prepare(text: string, keyspace: string | null, reply: Reply): void {
     reply.statement = text
+    this.#access?.roleOf(reply.client)
     const prepared = this.#compile(text, keyspace ?? reply.client.keyspace)
     const markers = prepared.bindVariables.length
     if (markers > MOST_MARKERS) throw new InvalidRequestError(`Too many markers(?). ${markers} markers exceed the allowed maximum of ${MOST_MARKERS}`)
@@ -253,7 +254,7 @@ export class StatementExecutor implements Executor {
     const writes = statements as WriteEntry[]
     checkBatchTables(type, writes.map(({ plan }) => plan))
     if (writes.some(({ plan }) => plan.readsFirst)) {
-      this.#later(this.#batchAfterReads(type, writes.map(({ plan, values }) => ({ plan, values: ownValues(values) })), ownOptions(options), reply, session), reply, null)
+      this.#orFail(this.#batchAfterReads(type, writes.map(({ plan, values }) => ({ plan, values: ownValues(values) })), ownOptions(options), reply, session), reply, session)
       return
     }
     const context = this.#encodeContext(options)
@@ -309,9 +310,12 @@ export class StatementExecutor implements Executor {
         this.#write(plan, options, reply, session)
         return
       case "read": {
-        const shown = this.#readPlans.choose(prepared, plan, options.pagingState, reply.client)
-        const ofView = shown.rewriting === undefined ? null : chooseRewrite(shown.rewriting, options, this.#deps.metadata.current(), session)
-        this.#read(ofView ?? shown, options, reply, resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId, session)
+        if (!this.#maskedPaging.concerns(prepared.needs, options)) {
+          return this.#select(statement, plan, options, reply, resultMetadataId, session)
+        }
+        const waiting = this.#maskedPaging.run(plan, prepared.needs, options, reply,
+          this.#laterSelect(statement, plan, resultMetadataId, session))
+        if (waiting !== null) this.#orFail(waiting, reply, session)
         return
       }
       case "cas":
@@ -320,7 +324,7 @@ export class StatementExecutor implements Executor {
       case "batch": {
         validateForWrite(options.consistency)
         if (plan.readsFirst) {
-          this.#later(this.#planAfterReads(plan, ownOptions(options), reply, session), reply, null)
+          this.#orFail(this.#planAfterReads(plan, ownOptions(options), reply, session), reply, session)
           return
         }
         const count = plan.encode(options.values, this.#encodeContext(options))
@@ -328,7 +332,7 @@ export class StatementExecutor implements Executor {
         return
       }
       case "describe":
-        this.#describe(plan, options, reply)
+        executeDescribe(this.#deps, plan, options, reply)
         break
       case "use":
         this.#use(plan.keyspace, reply)
@@ -360,6 +364,21 @@ export class StatementExecutor implements Executor {
     this.#access.check(client, needs)
     if (needs.masked !== null && plan.kind === "cas") this.#access.isMasked(client, plan.table, needs.masked)
     this.#guardrails?.statement(prepared, options, reply)
+  }
+
+  #select(
+    statement: CachedStatement, plan: ReadPlan, options: QueryOptions, reply: Reply, resultMetadataId: string | null,
+    session: TraceSession | null,
+  ): void {
+    const shown = this.#readPlans.choose(statement.prepared, plan, options.pagingState, reply.client)
+    const ofView = shown.rewriting && chooseRewrite(shown.rewriting, options, this.#deps.metadata.current(), session)
+    const isChanged = resultMetadataId !== null && resultMetadataId !== statement.resultMetadataId
+    this.#read(ofView ?? shown, options, reply, isChanged, session)
+  }
+
+  /** A method of its own, because a closure in `#run` would make every request allocate its context. */
+  #laterSelect(statement: CachedStatement, plan: ReadPlan, id: string | null, session: TraceSession | null): PlainRead {
+    return (options, reply) => this.#select(statement, plan, options, reply, id, session)
   }
 
   /** A conditional update; only its own errors reject. */
@@ -397,7 +416,7 @@ export class StatementExecutor implements Executor {
     if (isCounterTable(plan.table)) validateForCounters(options.consistency, plan.table.name)
     else validateForWrite(options.consistency)
     if (plan.readsFirst) {
-      this.#later(this.#planAfterReads(plan, ownOptions(options), reply, session), reply, null)
+      this.#orFail(this.#planAfterReads(plan, ownOptions(options), reply, session), reply, session)
       return
     }
     this.#writeEncoded(plan, plan.encode(options.values, this.#encodeContext(options)), options, reply, session)
@@ -459,7 +478,7 @@ export class StatementExecutor implements Executor {
     let nowSeconds = this.#nowSeconds(options)
     if (table.view !== null) {
       const built = this.#viewReads.admit(table, options.consistency)
-      if (built !== null) return this.#later(built.then(this.#read.bind(this, asked, ownOptions(options), reply, metadataChanged, session)), reply, null)
+      if (built !== null) return this.#orFail(built.then(this.#read.bind(this, asked, ownOptions(options), reply, metadataChanged, session)), reply, session)
       nowSeconds = this.#viewReads.begin(table, nowSeconds, reply)
     }
     const plan = this.#guardrails?.read(asked, reply) ?? asked
@@ -502,19 +521,6 @@ export class StatementExecutor implements Executor {
     return true
   }
 
-  #describe(plan: DescribePlan, options: QueryOptions, reply: Reply): void {
-    const snapshot = this.#deps.metadata.current()
-    const context = {
-      clusterName: snapshot.clusterName,
-      partitioner: this.#deps.partitioner ?? PARTITIONER,
-      snitch: this.#deps.snitch ?? SNITCH,
-      keyspace: options.keyspace ?? reply.client.keyspace,
-      rangeOwnership: (keyspace: string) => rangeOwnership(snapshot, keyspace),
-    }
-    const { metadata, count, rows, pagingState } = plan.run(snapshot.schema, context, options)
-    reply.rows(metadata, options.skipMetadata, false, pagingState, count, rows)
-  }
-
   #roles(plan: RolePlan, reply: Reply): Promise<void> {
     const { metadata, clock, logins } = this.#deps
     const hashPassword = logins?.hashPassword ?? (() => Promise.reject(new Error("nobody logs in")))
@@ -528,13 +534,15 @@ export class StatementExecutor implements Executor {
   }
 
   #later(work: Promise<void>, reply: Reply, session: TraceSession | null): void {
-    work.then(
-      () => session?.finish(),
-      (error: unknown) => {
-        session?.finish(error)
-        reply.error(clientErrorOf(error))
-      },
-    )
+    this.#orFail(session === null ? work : work.then(() => session.finish()), reply, session)
+  }
+
+  /** For work that hands the request on when it succeeds. */
+  #orFail(work: Promise<void>, reply: Reply, session: TraceSession | null): void {
+    work.catch((error: unknown) => {
+      session?.finish(error)
+      reply.error(clientErrorOf(error))
+    })
   }
 
   /** The context for one request, with an empty writer. */

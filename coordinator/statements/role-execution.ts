@@ -8,6 +8,7 @@ import { rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Access } from "./access.ts"
 import { asRequestError } from "./schema-execution.ts"
 
@@ -33,9 +34,11 @@ export async function executeRoleStatement(deps: RoleExecutionDeps, { statement,
   if (access === null) refuseRoleStatement(statement)
   await metadata.reachedNewest()
   const contextWith = (saltedHash: string | null): RoleContext => {
-    const { roles, schema, nodes } = metadata.current()
+    const { roles, rolesEpoch, schema, nodes } = metadata.current()
     const dataCenters = new Set([...nodes.values()].map(({ dataCenter }) => dataCenter))
-    return { user: access.roleOf(reply.client), roles, schema, keyspace, hasPermissions, dataCenters, saltedHash, warnings: [] }
+    const user = access.roleOf(reply.client)
+    const creation = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null ? { createdAfter: rolesEpoch } : {}
+    return { user, roles, schema, keyspace, hasPermissions, dataCenters, saltedHash, warnings: [], ...creation }
   }
   if (statement.kind === "listRoles" || statement.kind === "listUsers" || statement.kind === "listPermissions") {
     const list = listRoles(statement, contextWith(null))

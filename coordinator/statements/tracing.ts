@@ -11,7 +11,7 @@
 // With a probability, requests whose clients did not ask are traced as well (nodetool settraceprobability).
 // While the activity log is on (activity-log.ts), all others have sessions too, which are not written.
 import { CONSISTENCY, type Consistency, UnavailableError, consistencyName } from "../../cql/errors.ts"
-import { withoutPasswords } from "../../cql/language/redaction.ts"
+import { REDACTED } from "../../cql/language/redaction.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
 import type { BoundValues, QueryOptions, Reply } from "../../cql/request.ts"
 import { cqlLiteral } from "../../cql/statements/cql-literal.ts"
@@ -19,6 +19,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import { combineMutations } from "../../data/combine-mutations.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { parseInet } from "../../data/types/inet.ts"
+import { truncated, utf8Prefix } from "../../runtime/bounded-text.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -27,6 +28,7 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import { failureCodeOf, reportUnexpected } from "../requests/failure.ts"
+import { loggedText } from "../requests/logged-text.ts"
 import type { Trace, TracePart } from "../requests/trace.ts"
 import { MAX_FORKS, TraceEvents, type TraceParts, type TraceReport, sendingText } from "../requests/trace-parts.ts"
 import { WriteTimestamps } from "../requests/write-timestamps.ts"
@@ -36,7 +38,16 @@ const TTL_SECONDS = 86_400
 const THREAD = "main"
 /** Nobody reports so late but a node that is in trouble. */
 const REPORTS_WAIT_MS = 500
-const MAX_VALUE_TEXT = 1000
+const MAX_STATEMENT_BYTES = 16 * 1024
+const MAX_ERROR_BYTES = 2000
+const MAX_VALUE_BYTES = 1000
+/** The bound values of one request together, with their names. Further ones are left out. */
+const MAX_VALUES_BYTES = 128 * 1024
+/** What other nodes report to a session of this size is left out. */
+const MAX_SESSION_BYTES = 4 * 1024 * 1024
+/** Estimates of the memory that is needed beside the texts. */
+const SESSION_OVERHEAD_BYTES = 1000
+const ITEM_OVERHEAD_BYTES = 150
 /** Length of a value that was not sent. */
 const UNSET = -2
 
@@ -98,10 +109,14 @@ export class Tracing {
     if (reply.traced) reply.tracingId = id
     const parameters = new Map<string, string>([["consistency_level", consistencyName(options.consistency)]])
     if (options.pageSize > 0) parameters.set("page_size", String(options.pageSize))
-    if (query !== null) parameters.set("query", withoutPasswords(query))
+    const logged = query === null ? null : loggedText([query], MAX_STATEMENT_BYTES)
+    if (logged !== null) parameters.set("query", logged.text)
     parameters.set("serial_consistency_level", consistencyName(options.serialConsistency))
     if (prepared !== undefined) addValues(parameters, prepared, options.values)
-    const description = { id, client: reply.client.remote, request: name, parameters, startedAtMicros: clock.nowMicros() }
+    const description = {
+      id, client: reply.client.remote, request: name, parameters, startedAtMicros: clock.nowMicros(),
+      isRedacted: logged?.isRedacted === true,
+    }
     const write = this.#isForTables ? () => this.#write(session) : null
     const session: TraceSession = new TraceSession(clock, traceParts, self, description, write)
     if (write !== null) this.#sessions.set(id.toString("latin1"), session)
@@ -188,15 +203,19 @@ interface SessionDescription {
   readonly request: string
   readonly parameters: ReadonlyMap<string, string>
   readonly startedAtMicros: number
+  readonly isRedacted: boolean
 }
 
 export class TraceSession implements Trace {
   readonly description: SessionDescription
   readonly coordinator: NodeId
   durationMicros = 0
-  /** Of a batch message. */
+  /** Of a batch message, until it has finished. */
   statements: readonly string[] = []
   error: string | null = null
+  sizeBytes = SESSION_OVERHEAD_BYTES
+  onGrowth: ((bytes: number) => void) | null = null
+  #batchText: string | null = null
   readonly #clock: Clock
   readonly #parts: TraceParts
   readonly #own: TraceEvents
@@ -215,6 +234,13 @@ export class TraceSession implements Trace {
     this.#own = new TraceEvents(clock, parts.ids)
     this.#write = write
     this.description = description
+    for (const [name, value] of description.parameters) this.#count(name + value)
+  }
+
+  /** Without passwords, and truncated. */
+  get statement(): string {
+    const text = this.description.parameters.get("query")
+    return text ?? `BATCH ${this.#batchText ?? loggedText(this.statements, MAX_STATEMENT_BYTES).text}`
   }
 
   get isForTables(): boolean {
@@ -228,7 +254,9 @@ export class TraceSession implements Trace {
   }
 
   event(activity: string): void {
+    const { length } = this.#own.all
     this.#own.add(activity)
+    if (this.#own.all.length > length) this.#count(activity)
   }
   asked(node: NodeId, message: string, size: number): void {
     this.#missing++
@@ -242,7 +270,11 @@ export class TraceSession implements Trace {
 
   reported(from: NodeId, { asked, events }: TraceReport): void {
     this.#missing += asked - 1
-    for (const event of events) this.#reported.push({ from, event })
+    for (const event of events) {
+      if (this.sizeBytes >= MAX_SESSION_BYTES) break
+      this.#reported.push({ from, event })
+      this.#count(event.activity)
+    }
     if (this.#isFinished) this.#writeWhenWhole()
   }
 
@@ -251,10 +283,21 @@ export class TraceSession implements Trace {
     if (this.#isFinished) return
     this.#isFinished = true
     this.durationMicros = this.#own.elapsedMicros
-    if (error instanceof Error) this.error = error.message
+    const batch = loggedText(this.statements, MAX_STATEMENT_BYTES)
+    this.#batchText = batch.text
+    this.statements = []
+    const isRedacted = this.description.isRedacted || batch.isRedacted
+    if (error instanceof Error) this.error = isRedacted ? REDACTED : truncated(error.message, MAX_ERROR_BYTES)
+    this.#count(batch.text + (this.error ?? ""))
     if (this.#write === null) return
     this.#clock.after(REPORTS_WAIT_MS, () => this.#writeOnce())
     this.#writeWhenWhole()
+  }
+
+  #count(kept: string): void {
+    const bytes = ITEM_OVERHEAD_BYTES + Buffer.byteLength(kept)
+    this.sizeBytes += bytes
+    this.onGrowth?.(bytes)
   }
 
   #writeWhenWhole(): void {
@@ -269,13 +312,19 @@ export class TraceSession implements Trace {
 
 /** As Cassandra shows them. */
 function addValues(parameters: Map<string, string>, { bindVariables }: Prepared, values: BoundValues): void {
-  bindVariables.forEach(({ name, type }, index) => {
+  let bytes = 0
+  for (const [index, { name, type }] of bindVariables.entries()) {
+    if (bytes >= MAX_VALUES_BYTES) return
     const at = values.names === null ? index : values.names.indexOf(name)
     const size = at < 0 ? UNSET : (values.lengths[at] ?? UNSET)
     const offset = values.offsets[at] ?? 0
     const whole = size === UNSET ? "<unset>" : valueText(type, size < 0 ? null : values.buffer.subarray(offset, offset + size))
-    parameters.set(`bound_var_${index}_${name}`, whole.length > MAX_VALUE_TEXT ? `${whole.slice(0, MAX_VALUE_TEXT)}...'` : whole)
-  })
+    const prefix = utf8Prefix(whole, MAX_VALUE_BYTES)
+    const shown = prefix.length < whole.length ? `${prefix}...'` : prefix
+    const key = utf8Prefix(`bound_var_${index}_${name}`, MAX_VALUE_BYTES)
+    parameters.set(key, name.toLowerCase() === "password" ? REDACTED : shown)
+    bytes += ITEM_OVERHEAD_BYTES + Buffer.byteLength(key + shown)
+  }
 }
 
 /** What is no value of its type is refused by whoever binds it. */

@@ -3,12 +3,13 @@
 //   PasswordAuthenticator    [authorisation id] 0 name 0 password    SASL's PLAIN (RFC 4616); the first part is ignored
 import type { Buffer } from "../../runtime/pure.ts"
 import { ERROR_CODE, RequestError } from "../errors.ts"
+import type { ClientState } from "../request.ts"
 
 export interface Authenticator {
   /** Of Cassandra's class: drivers choose by it what they answer. */
   readonly className: string
-  /** Resolves with the role; rejects with a RequestError. `remote`: "address:port". */
-  logIn(name: string, password: string, remote: string): Promise<string>
+  /** Resolves with the role; rejects with a RequestError. `remote`: "address:port". Sets `loginEpoch`. */
+  logIn(name: string, password: string, remote: string, client?: Pick<ClientState, "loginEpoch">): Promise<string>
 }
 
 /** Characters of name and password together. */

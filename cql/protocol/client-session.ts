@@ -10,6 +10,7 @@ export class ClientSession implements ClientState {
   keyspace: string | null = null
   role: string | null = null
   knownRole: KnownRole | null = null
+  loginEpoch: number | null = null
   driverName = ""
   driverVersion = ""
   takesAnswers = true

@@ -378,7 +378,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     // They are kept while the attempt waits for its turn.
     if (name.length + password.length > MAX_CREDENTIALS) throw refused("Provided username and/or password are too long")
     this.#isLoggingIn = true
-    authenticator.logIn(name, password, this.#connection.remote).then((role) => this.#loggedIn(stream, role), (error: unknown) => {
+    const login = authenticator.logIn(name, password, this.#connection.remote, this.session)
+    login.then((role) => this.#loggedIn(stream, role), (error: unknown) => {
       this.#isLoggingIn = false
       const answer = clientErrorOf(error)
       if (answer instanceof UnexpectedError) this.reportBug(error, `the login of ${this.#connection.remote}`)

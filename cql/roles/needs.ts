@@ -3,6 +3,7 @@ import type { Schema, TableSchema } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Statement } from "../language/ast.ts"
 import type { Plan, WritePlan } from "../plan.ts"
+import { bareColumns } from "../select/select-having.ts"
 import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
 import type { Needs, TableNeed } from "./need.ts"
@@ -15,14 +16,16 @@ const READABLE_TABLES: ReadonlySet<string> = new Set(["local", "peers", "peers_v
 
 export function needsOf(statement: Statement, plan: Plan, schema: Schema, userFunctions: readonly { readonly keyspace: string; readonly name: string }[]): Needs {
   const tables = tableNeeds(plan, schema)
-  const masked = maskedColumns(statement, plan)
+  const masked = maskedColumns(statement, plan, schema)
   return { tables, masked, metBy: null, functions: userFunctions.flatMap(({ keyspace, name }) => functionsOf(schema, keyspace, name)) }
 }
 
-function maskedColumns(statement: Statement, plan: Plan): readonly string[] | null {
+function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readonly string[] | null {
   if (plan.kind !== "read" && plan.kind !== "cas") return null
   const masked = plan.table.columns.filter(({ mask }) => mask !== undefined).map(({ name }) => name)
-  if (masked.length === 0) return null
+  // The key of a view may hold masked values in columns that it does not show.
+  const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
+  if (masked.length === 0 && !basesOf(plan.table, schema).some(hasMasks)) return null
   const asked = new Set(testedColumns(statement))
   return masked.filter((name) => asked.has(name))
 }
@@ -33,7 +36,10 @@ function testedColumns(statement: Statement): readonly string[] {
   if (statement.kind === "update" || statement.kind === "delete") return statement.conditions.map(({ column }) => column)
   if (statement.kind !== "select") return []
   const restricted = statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : "columns" in relation ? relation.columns : []))
-  return [...restricted, ...statement.orderBy.filter(({ ann }) => ann !== null).map(({ column }) => column)]
+  // With floor(column, ...) the client chooses the boundaries of groups.
+  const bucketed = statement.groupBy.filter(({ kind }) => kind !== "column").flatMap(bareColumns)
+  const ranked = statement.orderBy.filter(({ ann }) => ann !== null).map(({ column }) => column)
+  return [...restricted, ...bucketed, ...ranked]
 }
 
 function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {

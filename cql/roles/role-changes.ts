@@ -9,6 +9,7 @@ import type {
   AlterRoleStatement, CreateRoleStatement, DropRoleStatement, GrantPermissionsStatement, GrantRoleStatement, IdentityStatement, RevokeRoleStatement, RoleOptions,
 } from "../language/ast-roles.ts"
 import type { KnownRole } from "./known-roles.ts"
+import { passwordRefusal } from "./password-rules.ts"
 import { ALL_ROLES, applicablePermissions, resourceText, roleResource } from "./resources.ts"
 import { existingResource } from "./resolve-resource.ts"
 
@@ -32,6 +33,8 @@ export interface RoleContext {
   readonly dataCenters: ReadonlySet<string>
   /** Of PASSWORD, by bcrypt; null when the statement has none. */
   readonly saltedHash: string | null
+  /** For a new role's descriptor; absent while a node runs a release without that field. */
+  readonly createdAfter?: number
   /** What the client is warned of is added. */
   readonly warnings: string[]
 }
@@ -65,7 +68,7 @@ export function changeRoles(statement: RoleChange, context: RoleContext): RolesD
 }
 
 function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, context: RoleContext): RolesDescriptor {
-  const { user, roles, saltedHash } = context
+  const { user, roles, saltedHash, createdAfter } = context
   requirePermission(context, "CREATE", ALL_ROLES)
   if (options.superuser === true && !user.isSuper) throw unauthorized("Only superusers can create a role with superuser status")
   checkOptions(options, context)
@@ -78,6 +81,7 @@ function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, c
     name, canLogin: options.login === true, isSuperuser: options.superuser === true, saltedHash: options.hashedPassword ?? saltedHash, memberOf: [], grants: [],
     dataCenters: options.dataCenters === "all" ? null : options.dataCenters,
     ...cidrGroupsOf(options),
+    ...(createdAfter === undefined ? {} : { createdAfter }),
   }
   const next = withRole(roles, role)
   if (!context.hasPermissions) return next
@@ -125,7 +129,10 @@ function checkMayAlter(name: string, options: RoleOptions, context: RoleContext)
   }
 }
 
-function checkOptions({ hashedPassword, options, dataCenters, cidrGroups }: RoleOptions, context: RoleContext): void {
+function checkOptions(given: RoleOptions, context: RoleContext): void {
+  const { password, hashedPassword, options, dataCenters, cidrGroups } = given
+  const refusal = password === null ? null : passwordRefusal(password)
+  if (refusal !== null) throw new InvalidRequestError(refusal)
   if (options !== null) throw new InvalidRequestError(`${MANAGER} doesn't support OPTIONS`)
   if (hashedPassword !== null && !isHash(hashedPassword)) throw new InvalidRequestError("Invalid hashed password value. Please use jBcrypt.")
   if (hashedPassword !== null && Number(hashedPassword.split("$")[2]) > MAX_ORDINARY_COST && !context.user.isSuper) {

@@ -26,7 +26,10 @@ export interface TermCompiler {
   term(term: Term, type: CqlType, name: string): number
 }
 
-export function cellAttributeExpression(table: TableSchema, node: CellAttributeNode, compiler: TermCompiler): Expression {
+/** `hidesMasked`: the reader sees masks instead of masked columns. */
+export function cellAttributeExpression(
+  table: TableSchema, node: CellAttributeNode, compiler: TermCompiler, hidesMasked = false,
+): Expression {
   const { attribute, operand } = node
   const source = operand.kind === "element" || operand.kind === "field" || operand.kind === "slice" ? operand.operand : operand
   if (source.kind !== "column") throw new InvalidRequestError(`Cannot use selection function ${attribute} on something that is not a column`)
@@ -35,6 +38,15 @@ export function cellAttributeExpression(table: TableSchema, node: CellAttributeN
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on PRIMARY KEY part ${column.name}`)
   }
   if (column.computed !== undefined) throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)
+  const expression = attributeExpression(column, node, compiler)
+  // The cells of a collection tell which elements it has, and how many. Its latest write time tells neither.
+  const isLatestTime = attribute === "maxwritetime" && operand.kind === "column"
+  const isHidden = hidesMasked && column.mask !== undefined && isMultiCell(column.type) && !isLatestTime
+  return isHidden ? { ...expression, evaluate: () => null } : expression
+}
+
+function attributeExpression(column: ColumnSchema, node: CellAttributeNode, compiler: TermCompiler): Expression {
+  const { attribute, operand } = node
   const slot = compiler.slotOf(column)
   // A part is compiled as a selection of its own too: it says what it refuses, and what it is called.
   if (operand.kind === "column") return attributeOfColumn(attribute, column, slot)

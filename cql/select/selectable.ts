@@ -91,7 +91,7 @@ export class SelectableCompiler {
       }
       case "cellAttribute":
         this.needsCells = true
-        return cellAttributeExpression(this.#table, node, this)
+        return cellAttributeExpression(this.#table, node, this, this.#context.hidesMasked)
       case "field":
         return fieldExpression(this.compile(node.operand), node.field)
       case "element": {

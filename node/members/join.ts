@@ -104,7 +104,8 @@ export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
 /** The descriptor goes into the metadata log, where a malformed field would reach every node at every start. */
 function isDescriptor(node: NodeDescriptor): boolean {
   const texts = [node.hostId, node.dataCenter, node.rack, node.releaseVersion ?? ""]
-  const hasEndpoints = isEndpoint(node.listenAddress, node.listenPort) && isEndpoint(node.nativeAddress, node.nativePort)
+  const hasEndpoints =
+    isEndpoint(node.listenAddress, node.listenPort) && isEndpoint(node.nativeAddress, node.nativePort)
   const hasNumber = Number.isInteger(node.node) && node.node >= 0 && node.node < 2 ** 31
   return hasEndpoints && hasNumber && node.listenPort > 0 && texts.every((text) => typeof text === "string")
 }

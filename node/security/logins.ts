@@ -6,11 +6,14 @@
 //    It counts as long as the role has the same hash.
 // 4. Everything else waits for its turn (login-throttle.ts).
 import { type Authenticator, refused } from "../../cql/protocol/authenticator.ts"
+import type { ClientState } from "../../cql/request.ts"
+import { passwordRefusal } from "../../cql/roles/password-rules.ts"
 import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { addressOf } from "../../data/cidr.ts"
 import { findRole, rolesPatch, withRole } from "../../data/roles.ts"
 import { cidrRefusal } from "../../coordinator/statements/access.ts"
 import type { Audit } from "../../coordinator/statements/audit.ts"
+import { mayCreatePagingKey, newPagingKey } from "../../coordinator/statements/paging-key.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Jobs } from "../../runtime/jobs.ts"
 import { Buffer, assert, digest } from "../../runtime/pure.ts"
@@ -52,7 +55,9 @@ export class Logins implements Authenticator {
     this.#key = deps.random.bytes(KEY_BYTES)
   }
 
-  async logIn(name: string, password: string, remote: string): Promise<string> {
+  async logIn(
+    name: string, password: string, remote: string, client?: Pick<ClientState, "loginEpoch">,
+  ): Promise<string> {
     const { metadata, log, audit } = this.#deps
     const saltedHash = findRole(metadata.current().roles, name)?.saltedHash ?? null
     const isRight = await this.#isRight(name, password, saltedHash, addressOf(remote))
@@ -70,6 +75,7 @@ export class Logins implements Authenticator {
     if (!role.canLogin) throw refused(`${name} is not permitted to log in`)
     if (isKeptOut) throw outside
     if (outside !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
+    if (client !== undefined) client.loginEpoch = metadata.current().epoch
     return name
   }
 
@@ -128,10 +134,14 @@ export class Logins implements Authenticator {
       await metadata.reachedNewest()
       const { roles, rolesEpoch } = metadata.current()
       if (roles.roles.length > 0) return
+      const refusal = passwordRefusal(password)
+      if (refusal !== null) throw new Error(`CASSANDRA_SUPERUSER_PASSWORD: ${refusal}`)
       saltedHash ??= await this.hashPassword(password)
       const first = { name: SUPERUSER, canLogin: true, isSuperuser: true, saltedHash, memberOf: [], grants: [], dataCenters: null }
+      const key = mayCreatePagingKey(metadata) ? { pagingKey: newPagingKey(random, 0) } : {}
+      const next = { ...withRole(roles, first), ...key }
       try {
-        await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, withRole(roles, first)) })
+        await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
         log.info(`Created default superuser role '${SUPERUSER}'`)
         if (given === null) log.warn(`Its password is ${password} - it is said only here. Change it: ALTER ROLE ${SUPERUSER} WITH PASSWORD = '...'`)
         return

@@ -1,0 +1,72 @@
+// Paging for clients that see masks instead of masked columns. Their paging states are sealed where the position of a
+// row may hold a masked value.
+//
+// Such a client may not send a plain state either: a position of its choosing is a search of the masked column.
+import type { ReadPlan } from "../../cql/plan.ts"
+import type { QueryOptions, Reply } from "../../cql/request.ts"
+import type { Needs } from "../../cql/roles/need.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { Access } from "./access.ts"
+import { type PagingKeyDeps, ensurePagingKey, mayCreatePagingKey } from "./paging-key.ts"
+import { ownOptions } from "./prior-reads.ts"
+import { invalidPagingState, isSealed, seal, unseal } from "./sealed-paging-state.ts"
+import { SealingReply } from "./sealing-reply.ts"
+
+/** Runs a SELECT with plain paging states. */
+export type PlainRead = (options: QueryOptions, reply: Reply) => void
+
+export class MaskedPaging {
+  readonly #deps: PagingKeyDeps
+  readonly #access: Access | null
+  /** Shared by the reads that wait for the key. */
+  #keyWait: Promise<void> | null = null
+
+  /** `access` null: nobody logs in, and nothing is masked. */
+  constructor(deps: PagingKeyDeps, access: Access | null) {
+    this.#deps = deps
+    this.#access = access
+  }
+
+  /** False: the SELECT runs as it is. A sealed state may outlive the mask that it was sealed for. */
+  concerns({ masked }: Needs, { pagingState }: QueryOptions): boolean {
+    return masked !== null || isSealed(pagingState)
+  }
+
+  /** Calls `read`: at once, or before the returned promise resolves. Throws and rejects with RequestErrors. */
+  run(plan: ReadPlan, { masked }: Needs, options: QueryOptions, reply: Reply, read: PlainRead): Promise<void> | null {
+    const { metadata } = this.#deps
+    const isMasked = masked !== null && this.#access?.isMasked(reply.client, plan.table, masked) === true
+    const hidesPosition = isMasked && hasMaskedPosition(plan)
+    const hasKey = metadata.current().roles.pagingKey !== undefined
+    if (hasKey || !(isSealed(options.pagingState) || (hidesPosition && mayCreatePagingKey(metadata)))) {
+      this.#read(plan, hidesPosition, options, reply, read)
+      return null
+    }
+    const own = ownOptions(options)
+    this.#keyWait ??= ensurePagingKey(this.#deps).finally(() => {
+      this.#keyWait = null
+    })
+    return this.#keyWait.then(() => this.#read(plan, hidesPosition, own, reply, read))
+  }
+
+  #read(plan: ReadPlan, hidesPosition: boolean, options: QueryOptions, reply: Reply, read: PlainRead): void {
+    const { metadata, clock, random } = this.#deps
+    const { pagingKey } = metadata.current().roles
+    if (pagingKey === undefined) return read(options, reply)
+    const { secret, plainUntilMicros } = pagingKey
+    let { pagingState } = options
+    if (pagingState !== null && isSealed(pagingState)) pagingState = unseal(pagingState, secret)
+    else if (pagingState !== null && hidesPosition && clock.nowMicros() >= plainUntilMicros) {
+      const role = this.#access?.roleOf(reply.client)
+      if (role?.mayOnTable("SELECT_MASKED", plan.table) !== true) throw invalidPagingState()
+    }
+    const sealing = (plain: Buffer): Buffer => seal(plain, secret, random)
+    read({ ...options, pagingState }, hidesPosition ? new SealingReply(reply, sealing) : reply)
+  }
+}
+
+/** A position is a primary key. That of a view may hold any column of its tables, shown or not. */
+function hasMaskedPosition({ table, rewriting }: ReadPlan): boolean {
+  if (table.view !== null || rewriting !== undefined) return true
+  return [...table.partitionKey, ...table.clustering].some(({ mask }) => mask !== undefined)
+}
