@@ -90,6 +90,11 @@ export function withGroups(rows: TableDescriptor, statement: CreateViewStatement
   return { ...rows, view: { ...(rows.view as ViewDescriptor), groups } }
 }
 
+/** The expressions of GROUP BY, by their names in the view. Throws InvalidRequestError. */
+export function groupKeysOf(statement: CreateViewStatement, from: TableSchema): ReadonlyMap<string, Selectable> {
+  return groupedOf(statement, from).keys
+}
+
 /** A name in GROUP BY is that of a selector without aggregates or, where there is none, of a column. */
 function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: TableSchema): Grouped {
   if (selectors === null) {

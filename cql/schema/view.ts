@@ -18,6 +18,7 @@ import { withJoinMasks, withMasksOf } from "../views/view-masks.ts"
 import { checkRules, withCurrentRules } from "../views/view-rules.ts"
 import { type ViewSelection, viewSelection } from "../views/view-selection.ts"
 import { ViewSource } from "../views/view-source.ts"
+import { viewWarnings } from "../views/view-warnings.ts"
 import { checkClusteringOrder } from "./columns.ts"
 import { changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, writtenName } from "./edit.ts"
 import { isGrouped, rowsOfGroups, withGroups } from "./grouped-view.ts"
@@ -61,8 +62,9 @@ export function createView(statement: CreateViewStatement, session: string | nul
     const built = statement.join === undefined ? [buildAny(input)] : buildJoin(input, statement.join, keyspace)
     const maintained = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
     const draft = withTables(keyspace, maintained)
-    const warnings = checkRules(draft, maintained[0] as TableDescriptor)
-    const views = withCurrentRules(draft, maintained[0] as TableDescriptor)
+    const created = maintained[0] as TableDescriptor
+    const warnings = [...checkRules(draft, created), ...viewWarnings(statement, base, created, schema)]
+    const views = withCurrentRules(draft, created)
     const next = { ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))), nextTableId: input.id + views.length }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
     return views.some(({ view }) => view?.rules !== undefined) ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome

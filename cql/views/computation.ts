@@ -72,6 +72,16 @@ export function refusalOf(node: Selectable, got: string, userFunctions: readonly
 
 const evaluators = new WeakMap<TableSchema, WeakMap<Computation, Evaluator>>()
 
+let failures = 0
+
+/**
+ * How many computations have failed in this process. Compare it before and after synchronous work to learn of its
+ * failures.
+ */
+export function failedComputations(): number {
+  return failures
+}
+
 /** REQUIRES: the sources are columns of `table`. */
 export function evaluatorOf(table: TableSchema, computation: Computation): Evaluator {
   let known = evaluators.get(table)
@@ -93,8 +103,9 @@ function newEvaluator(table: TableSchema, { text, sources }: Computation): Evalu
       return value === null ? null : Buffer.from(value)
     } catch (error) {
       // A division by zero must fail neither the write nor the reads of other rows.
-      if (isEvaluationFailure(error)) return null
-      throw error
+      if (!isEvaluationFailure(error)) throw error
+      failures++
+      return null
     }
   }
 }
