@@ -66,6 +66,15 @@ export const DEFAULT_SIZES = {
   viewBatchEntries: 1000,
   /** View entries that are built in one turn of the event loop. */
   viewEntriesPerTurn: 500,
+  /** View entries that were built for one owner and are not acknowledged. */
+  viewWindowBytes: 8 << 20,
+  /** What a view build has sent and is not acknowledged. One step of its cursor comes on top. */
+  viewBuildBytes: 8 << 20,
+  /** Views are told only what a write adds to a row of this size, not the whole row. */
+  largeRowBytes: 2048,
+  /** The view keys that a refresh collects with one scan of the view, and the entries that one step of it reads. */
+  refreshWindowBytes: 32 << 20,
+  refreshStepEntries: 2000,
   scrubPageRows: 100,
   /** The byte limit of a page of base rows in a scrub, and of a message with their entries. */
   scrubPageBytes: 1 << 20,

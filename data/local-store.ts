@@ -42,6 +42,8 @@ export interface RowView {
   /** The partition key, serialised. */
   readonly key: Uint8Array
   readonly token: Token
+  /** Of a large row that a write only adds to: of its stored cells it has just those of its views' contexts. */
+  readonly isPartial?: boolean
 }
 
 /** What a Derive may add to the log record of the mutation it is called for: all atomic with it. */

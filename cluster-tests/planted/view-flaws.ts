@@ -90,7 +90,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
   // 13. A flood through the write path, as of a repair, exhausts memory.
   {
     name: "unbounded-backlog", file: "coordinator/views/outbox.ts",
-    right: "this.#byName.size >= this.#maxOpen &&",
+    right: "this.#load >= this.#maxOpen &&",
     wrong: "false &&",
     test: ["coordinator/views/overflow.test.ts"],
   },

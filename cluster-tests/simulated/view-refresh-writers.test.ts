@@ -2,6 +2,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { drawSizes } from "../../simulation/shrunken-sizes.ts"
 import { forSeeds } from "./seeds.ts"
 import { BY_A, ViewSession } from "./view-session.ts"
 
@@ -42,7 +43,8 @@ async function expectEachRowOnce(session: ViewSession, view: string): Promise<vo
 
 forSeeds("a refresh beside writers leaves each row in the view once", FILE, 3, async (seed) => {
   const random = new SimulatedRandom(`refresh writers ${seed}`)
-  const session = await ViewSession.start(ROWS, { seed }, 1 + random.below(3))
+  const sizes = drawSizes(seed, (["production", "small", "mixed"] as const)[seed % 3])
+  const session = await ViewSession.start(ROWS, { seed, sizes }, 1 + random.below(3))
   await session.createView(ON_DEMAND)
   await session.run(`CREATE MATERIALIZED VIEW k.counts AS SELECT count(*) AS n FROM k.t GROUP BY a ${ON_DEMAND}`)
   await session.run(`CREATE MATERIALIZED VIEW k.nested AS SELECT p, a FROM k.v PRIMARY KEY (p, a) ${ON_DEMAND}`)

@@ -24,7 +24,7 @@ import { JobPace, type JobProgress } from "../views/job-pace.ts"
 import type { RefreshRound } from "../views/row-refresh.ts"
 import { mismatchIn } from "../views/scrub-finding.ts"
 import { rangesOf, scrubObstacle } from "../views/scrub-pass.ts"
-import { MAX_FINDINGS, type ScrubCounts, type WalkOrder, noCounts } from "../views/scrub-walk.ts"
+import { MAX_FINDINGS, MAX_FINDINGS_BYTES, type ScrubCounts, type WalkOrder, noCounts } from "../views/scrub-walk.ts"
 import type { Scrubber } from "../views/scrubber.ts"
 import { baseTableOf, isUnchanged, storedViews } from "../views/view-state.ts"
 
@@ -91,6 +91,7 @@ export class JobShare {
   readonly #checkpoints: Checkpoints<ShareCheckpoint>
   readonly #pace: JobPace
   #place: Place
+  #findingsBytes = 0
   #savedMs: number
   #waitsFor: string | null = null
   #isStopped = false
@@ -104,6 +105,7 @@ export class JobShare {
     this.#pace = new JobPace(job.id, deps)
     this.#place = checkpoints.get(job.id)?.place ?? beginning(-1, [])
     this.findings = new Set(checkpoints.get(job.id)?.findings)
+    for (const { length } of this.findings) this.#findingsBytes += length
     this.#savedMs = deps.clock.monotonicMs()
   }
 
@@ -151,7 +153,7 @@ export class JobShare {
     const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
     if (this.#place.ringEpoch !== snapshot.ringEpoch) {
       this.#place = beginning(snapshot.ringEpoch, steps)
-      this.findings.clear()
+      this.#clearFindings()
     }
     const goesOn = (): boolean =>
       !this.#isStopped && bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) && !owners.some(isDown)
@@ -201,7 +203,7 @@ export class JobShare {
     }
     const page = async (token: Token, rows: number): Promise<boolean> => {
       this.#note(number, token, counts)
-      Object.assign(counts, noCounts())
+      Object.assign(counts, noCounts(), { findingsBytes: 0 })
       if (this.#deps.clock.monotonicMs() - this.#savedMs >= CHECKPOINT_MS) await this.#save()
       return rest(token, rows)
     }
@@ -222,7 +224,10 @@ export class JobShare {
   #note(number: number, token: Token, { checked, held, unsure, mismatches, findings }: ScrubCounts): void {
     for (const finding of findings) {
       if (this.findings.has(finding)) mismatches[mismatchIn(finding)]--
-      else if (this.findings.size < MAX_FINDINGS) this.findings.add(finding)
+      else if (this.findings.size < MAX_FINDINGS && this.#findingsBytes < MAX_FINDINGS_BYTES) {
+        this.findings.add(finding)
+        this.#findingsBytes += finding.length
+      }
     }
     const { again, counts } = this.#place
     const unsettled = held + unsure
@@ -230,6 +235,11 @@ export class JobShare {
       ...this.#place, token, counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
       again: unsettled === 0 || again.includes(number) ? again : [...again, number],
     }
+  }
+
+  #clearFindings(): void {
+    this.findings.clear()
+    this.#findingsBytes = 0
   }
 
   async #untilReplaced({ views, goesOn }: Work): Promise<boolean> {
@@ -255,7 +265,7 @@ export class JobShare {
     if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
     else await this.#durable()
     // Only those of a dry run are asked for later.
-    if (!this.#job.isDryRun) this.findings.clear()
+    if (!this.#job.isDryRun) this.#clearFindings()
     const atMs = Math.floor(clock.nowMicros() / 1000)
     await metadata.propose({ kind: "viewJob", step: "report", id: this.#job.id, node: self, counts, ringEpoch, atMs })
   }

@@ -20,6 +20,7 @@ import { viewStatus } from "./view-status.ts"
 import { deferredError, waitForView } from "./view-wait.ts"
 
 const FINDINGS_AT_ONCE = 500
+const FINDINGS_BYTES_AT_ONCE = 1 << 20
 const SPREAD_TIMEOUT_MS = 2000
 
 export interface ViewJobsDeps extends ReportDeps {
@@ -69,7 +70,9 @@ export class ViewJobs {
     this.#reports = new Survey(deps, QUESTION.report, () => this.ownReport())
     this.#findings = new Survey(deps, QUESTION.findings, ({ id, known }) => {
       const from = known[deps.self] ?? 0
-      return [...(this.#shares.get(id)?.findings ?? [])].slice(from, from + FINDINGS_AT_ONCE)
+      let bytes = 0
+      const lines = [...(this.#shares.get(id)?.findings ?? [])].slice(from, from + FINDINGS_AT_ONCE)
+      return lines.filter(({ length }, index) => (bytes += length) <= FINDINGS_BYTES_AT_ONCE || index === 0)
     })
     this.#written = new Survey(deps, QUESTION.written, (question) => this.#writtenSince(question))
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))

@@ -47,6 +47,8 @@ export interface ViewBuilderOptions {
   readonly agreement: BuildAgreement
   readonly clock: Clock
   readonly file: CheckpointFile
+  /** See OpenWorkOptions. */
+  readonly maxOpenBytes: number
   readonly log: (line: string) => void
 }
 

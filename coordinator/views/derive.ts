@@ -14,6 +14,7 @@ import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { allReplicasTell, isTeller } from "./base-replicas.ts"
 import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
+import { PartialEntries } from "./partial-entries.ts"
 
 /** Gives every obligation of this process a number of its own, below 2^32. */
 export class ObligationCounter {
@@ -30,8 +31,11 @@ export class ObligationCounter {
   }
 }
 
-export function createDerive(self: number, current: () => Snapshot, counter: ObligationCounter): Derive {
-  const plain = new PlainDerivation(self, current, counter)
+/** `partials` gets the entries of writes that only add to a large row, for the outbox. */
+export function createDerive(
+  self: number, current: () => Snapshot, counter: ObligationCounter, partials = new PartialEntries(),
+): Derive {
+  const plain = new PlainDerivation(self, current, counter, partials)
   const derive = (base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void => plain.derive(base, existing, incoming, merged, out)
   return Object.assign(derive, { flat: new FlatDerivation(self, current, counter) })
 }
@@ -43,8 +47,10 @@ class PlainDerivation {
   readonly #counter: ObligationCounter
   readonly #writer = new MutationWriter(1024)
   readonly #bytes = new ByteWriter(256)
+  readonly #partials: PartialEntries
 
-  constructor(self: number, current: () => Snapshot, counter: ObligationCounter) {
+  constructor(self: number, current: () => Snapshot, counter: ObligationCounter, partials: PartialEntries) {
+    this.#partials = partials
     this.#self = self
     this.#current = current
     this.#counter = counter
@@ -73,7 +79,11 @@ class PlainDerivation {
       { selfWritten, view: view.id, base: base.id, incarnation, counter: this.#counter.next(), token, key: merged.key, clustering: merged.row.clustering, viewKey },
       this.#bytes,
     )
-    out.obligation(this.#bytes.take())
+    const record = this.#bytes.take()
+    out.obligation(record)
+    if (merged.isPartial !== true) return
+    this.#writer.reset()
+    this.#partials.derived(record, writeEntry(this.#writer, base, view, merged, viewKey))
   }
 }
 

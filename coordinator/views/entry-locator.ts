@@ -22,7 +22,7 @@ import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 import { rangesOf } from "./scrub-pass.ts"
 import { baseTableOf } from "./view-state.ts"
 
-const ENTRIES_PER_STEP = 2000
+const ANSWER_BYTES = 1 << 20
 const ASK_TIMEOUT_MS = 30_000
 /** A scan that is not continued for so long is dropped. */
 const FORGET_MS = 600_000
@@ -55,6 +55,8 @@ export interface LocatorOptions {
   readonly clock: Clock
   readonly store: () => LocalStore
   readonly messages: ScrubMessages
+  /** Entries that are read for one answer. */
+  readonly stepEntries: number
 }
 
 export interface LocateOrder {
@@ -113,9 +115,10 @@ export class EntryLocator {
       return rangeContains(request.range, high, low) && (buckets & bucketOf(high)) !== 0n
         && snapshot.placement(base.keyspace, high, low).read[0] === request.requester
     })
+    const { stepEntries } = this.#options
     // A step goes on through small ranges, and ends in the first one that has more than the cursor reads at once.
-    while (scan.cursors.length > 0 && sink.seen < ENTRIES_PER_STEP && !sink.isFull) {
-      if (await (scan.cursors[0] as RowCursor).next(ENTRIES_PER_STEP, sink)) break
+    while (scan.cursors.length > 0 && sink.seen < stepEntries && !sink.isFull) {
+      if (await (scan.cursors[0] as RowCursor).next(stepEntries, sink)) break
       scan.cursors.shift()?.close()
     }
     if (scan.cursors.length === 0) this.#scans.delete(request.ticket)
@@ -149,8 +152,6 @@ function readPlaces(view: TableSchema, answer: Buffer, found: (place: EntryPlace
   const next = (): Buffer => Buffer.from(reader.bytes(reader.uint32("size"), "a part of a view key"))
   while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
 }
-
-const ANSWER_BYTES = 1 << 20
 
 /** Writes the keys of the wanted entries as an answer. */
 class PlaceSink implements RowSink {

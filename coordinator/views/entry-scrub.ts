@@ -28,6 +28,9 @@ import { isUnchanged } from "./view-state.ts"
 
 /** More are left for the next pass. */
 const MAX_HELD = 10_000
+const MAX_HELD_KEY_BYTES = 8 << 20
+/** Of the entries that replace others in one change of the manifest. */
+const MAX_REPLACED_BYTES = 16 << 20
 /** Clocks of replicas differ, and they purge by their own. */
 const PURGE_SLACK_SECONDS = 60
 
@@ -72,6 +75,7 @@ const UNSURE: Checked = { outcome: "unsure", entry: null, wanted: null }
 export class EntryScrub {
   readonly #options: EntryScrubOptions
   readonly #held = new Map<string, Held>()
+  #heldKeyBytes = 0
   #isReplacing = false
 
   constructor(options: EntryScrubOptions) {
@@ -106,7 +110,7 @@ export class EntryScrub {
     let isHeld = false
     try {
       const checked = await this.#checkWatched(place, watch, mends, given)
-      isHeld = checked.outcome === "held" && this.#hold({ place, watch, sinceMs: this.#options.clock.monotonicMs() })
+      isHeld = checked.outcome === "held" && this.#hold(place, watch)
       if (checked.outcome === "held" && isImmediate(view)) this.#options.foundAhead(place)
       return checked
     } catch (error) {
@@ -172,12 +176,15 @@ export class EntryScrub {
   async #replace(view: TableId, all: readonly Held[]): Promise<void> {
     const { epoch } = this.#options.metadata.current()
     const rows: RowReplacement[] = []
-    for (const held of all) {
-      const replacement = await this.#replacementOf(held)
+    let [count, bytes] = [0, 0]
+    // The others stay held until the next call.
+    while (count < all.length && bytes < MAX_REPLACED_BYTES) {
+      const replacement = await this.#replacementOf(all[count++] as Held)
       if (replacement !== null) rows.push(replacement)
+      bytes += replacement?.mutation?.length ?? 0
     }
     if (rows.length > 0 && this.#isStill(view, epoch)) await this.#scrub.replace(view, rows)
-    for (const held of all) this.#letGo(nameOf(held.place), held)
+    for (const held of all.slice(0, count)) this.#letGo(nameOf(held.place), held)
   }
 
   async #replacementOf({ place, watch }: Held): Promise<RowReplacement | null> {
@@ -221,10 +228,14 @@ export class EntryScrub {
     return view !== null && isUnchanged(snapshot, this.baseOf(view), epoch) && this.#options.voided.epoch === 0
   }
 
-  #hold(held: Held): boolean {
+  #hold({ view, key, clustering }: EntryPlace, watch: RowWatch): boolean {
+    // The caller's place may carry the whole entry.
+    const held: Held = { place: { view, key, clustering }, watch, sinceMs: this.#options.clock.monotonicMs() }
     const name = nameOf(held.place)
     const known = this.#held.get(name)
     if (known?.watch.isUntouched === true || this.#held.size >= MAX_HELD) return false
+    if (known === undefined && this.#heldKeyBytes >= MAX_HELD_KEY_BYTES) return false
+    if (known === undefined) this.#heldKeyBytes += name.length
     known?.watch.close()
     this.#held.set(name, held)
     return true
@@ -232,7 +243,9 @@ export class EntryScrub {
 
   #letGo(name: string, held: Held): void {
     held.watch.close()
-    if (this.#held.get(name) === held) this.#held.delete(name)
+    if (this.#held.get(name) !== held) return
+    this.#held.delete(name)
+    this.#heldKeyBytes -= name.length
   }
 
   get #scrub(): ScrubStore {

@@ -1,6 +1,8 @@
 // What one walk over base rows owes a view and has not discharged yet: in shipments, and in the outbox.
 import { type ByteWriter, copyOf } from "../../data/bytes.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { BuildSink, type Debtor } from "./build-sink.ts"
 import type { Outbox } from "./outbox.ts"
@@ -11,6 +13,8 @@ export interface OpenWorkOptions {
   readonly outbox: Outbox
   /** Null: everything goes through the outbox, where it counts as backlog. */
   readonly shipments: Shipments | null
+  /** Of the obligations and shipped entries that are open. The outbox bounds the entries that it builds itself. */
+  readonly maxOpenBytes?: number
 }
 
 export class OpenWork implements Debtor {
@@ -22,6 +26,8 @@ export class OpenWork implements Debtor {
   /** Owners that were too slow once would be sent everything twice. */
   #hasShipmentFailed = false
   #open = 0
+  #openBytes = 0
+  #gatheredBytes = 0
   #limit = 0
   #wake: (() => void) | null = null
 
@@ -46,15 +52,17 @@ export class OpenWork implements Debtor {
 
   owe(obligation: ByteWriter, entry: ByteWriter | null): void {
     this.#open++
-    if (entry !== null && this.#gathering !== null) this.#gathering.add(obligation, entry)
-    else this.#options.outbox.addBuilt(copyOf(obligation.buffer, 0, obligation.length), this.#discharged)
+    if (entry !== null && this.#gathering !== null) {
+      this.#gathering.add(obligation, entry)
+      this.#gatheredBytes += obligation.length + entry.length
+    } else this.#toOutbox(copyOf(obligation.buffer, 0, obligation.length))
   }
 
-  /** Resolves once at most `limit` obligations are open. */
+  /** Resolves once at most `limit` obligations are open, within the limit in bytes. */
   below(limit: number): Promise<void> | void {
     this.#ship()
-    if (this.#open <= limit) return
     this.#limit = limit
+    if (this.#hasRoom) return
     return new Promise((resolve) => {
       this.#wake = resolve
     })
@@ -64,16 +72,31 @@ export class OpenWork implements Debtor {
     const shipment = this.#gathering
     if (shipment === null) return
     this.#gathering = null
+    const bytes = this.#gatheredBytes
+    this.#gatheredBytes = 0
+    this.#openBytes += bytes
     void this.#options.shipments?.send(shipment).then((isTaken) => {
       this.#hasShipmentFailed ||= !isTaken
-      if (isTaken) this.#discharged(shipment.entries)
-      else for (const obligation of shipment.obligations()) this.#options.outbox.addBuilt(obligation, this.#discharged)
+      if (!isTaken) for (const obligation of shipment.obligations()) this.#toOutbox(obligation)
+      this.#discharged(isTaken ? shipment.entries : 0, bytes)
     })
   }
 
-  readonly #discharged = (count = 1): void => {
+  #toOutbox(obligation: Buffer): void {
+    const bytes = obligation.length
+    this.#openBytes += bytes
+    this.#options.outbox.addBuilt(obligation, () => this.#discharged(1, bytes))
+  }
+
+  get #hasRoom(): boolean {
+    const { maxOpenBytes = DEFAULT_SIZES.viewBuildBytes } = this.#options
+    return this.#open <= this.#limit && this.#openBytes <= maxOpenBytes
+  }
+
+  #discharged(count: number, bytes: number): void {
     this.#open -= count
-    if (this.#open > this.#limit || this.#wake === null) return
+    this.#openBytes -= bytes
+    if (!this.#hasRoom || this.#wake === null) return
     const wake = this.#wake
     this.#wake = null
     wake()

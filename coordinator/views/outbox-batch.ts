@@ -6,8 +6,7 @@ import type { Obligation } from "./outbox-obligation.ts"
 
 /** An entry that is not answered by then is built and sent again; nobody waits for the old one. */
 export const RESEND_AFTER_MS = 2000
-/** A batch with more leaves before all that is ready is built: it is what one turn of the receiver's event loop takes. */
-const MAX_ENTRIES = 1000
+/** A batch with more leaves before all that is ready is built: it is what one turn of the receiver's loop takes. */
 export const MAX_BATCH_BYTES = 256 * 1024
 /** Bytes are needed from building until sending only. */
 const MAX_IDLE_WRITERS = 16
@@ -28,6 +27,8 @@ export class OutboxBatch {
   readonly versions: number[] = []
   /** Mutations one behind the other; null when they have been sent. */
   bytes: ByteWriter | null
+  /** Of its entries, in bytes. */
+  size = 0
   sentMs = 0
   /** Of one of the obligations that are traced. */
   trace: TracePart | null = null
@@ -45,14 +46,15 @@ export class OutboxBatch {
   get entries(): number {
     return this.obligations.length
   }
-  get isFull(): boolean {
-    return this.entries >= MAX_ENTRIES || (this.bytes as ByteWriter).length > MAX_BATCH_BYTES
+  isFull(maxEntries: number): boolean {
+    return this.entries >= maxEntries || this.size > MAX_BATCH_BYTES
   }
 
   add(obligation: Obligation, entry: Buffer): void {
     this.obligations.push(obligation)
     this.versions.push(obligation.version)
     if (obligation.trace !== null) this.trace = obligation.trace
+    this.size += entry.length
     this.bytes?.copy(entry, 0, entry.length)
   }
 }

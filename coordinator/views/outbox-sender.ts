@@ -1,6 +1,7 @@
 // From obligations to messages: an entry is built from the base row as it is now and added to the batch that is gathered for each
 // owner; when all is built the batches are sealed, and they leave when everything that they were built from is durable. One sync
 // serves all of them.
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { type Buffer, assert, isPromise } from "../../runtime/pure.ts"
@@ -9,6 +10,7 @@ import { EntryBuilder } from "./entry-builder.ts"
 import { baseOf, viewOf } from "./obligation.ts"
 import { type BatchHeader, BatchWriters, OutboxBatch } from "./outbox-batch.ts"
 import type { Obligation } from "./outbox-obligation.ts"
+import type { PartialEntries } from "./partial-entries.ts"
 import type { TargetQueue } from "./target-queue.ts"
 
 /** How batches reach their owners: see delivery.ts. What cannot be sent now is not answered, and sent again. */
@@ -22,6 +24,8 @@ export interface SenderOptions {
   readonly current: () => Snapshot
   readonly clock: Clock
   readonly delivery: Delivery
+  readonly partials: PartialEntries
+  readonly sizes: Pick<InternalSizes, "viewBatchEntries">
 }
 
 export interface SenderEvents {
@@ -71,7 +75,7 @@ export class OutboxSender {
 
   /** Makes of the base row what each of these owners must hear, and adds it to its batch. REQUIRES: it is owed to them. */
   build(obligation: Obligation, queues: readonly TargetQueue[]): void {
-    const { schema } = this.#options.current()
+    const { schema, epoch } = this.#options.current()
     const base = schema.tableById(baseOf(obligation.bytes))
     const view = schema.tableById(viewOf(obligation.bytes))
     if (base === null || view === null) {
@@ -79,7 +83,8 @@ export class OutboxSender {
       this.#events.nothingToTell(obligation)
       return
     }
-    const entry = this.#builder.build(obligation.bytes, base, view)
+    const partial = this.#options.partials.build(obligation, queues, view, epoch)
+    const entry = partial ?? this.#builder.build(obligation.bytes, base, view)
     if (isPromise(entry)) this.#await(obligation, entry, queues)
     else this.#built(obligation, entry, queues)
   }
@@ -114,8 +119,8 @@ export class OutboxSender {
     for (const queue of queues) {
       const batch = (queue.gathering ??= this.#newBatch(queue))
       batch.add(obligation, entry)
-      queue.added()
-      if (batch.isFull) this.#seal(queue, batch)
+      queue.added(entry.length)
+      if (batch.isFull(this.#options.sizes.viewBatchEntries)) this.#seal(queue, batch)
     }
   }
 

@@ -21,6 +21,7 @@
 // Its memory is bounded (overflow.ts). What is owed to nobody but owners that are down stays in the log alone when a quarter of
 // MAX_OPEN is taken, until one of them is up; and above MAX_OPEN anything new does. It is read back when half is free.
 import { maxOf } from "../../data/arrays.ts"
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -35,6 +36,7 @@ import { LogHolds } from "./log-holds.ts"
 import { Obligation } from "./outbox-obligation.ts"
 import { RESEND_AFTER_MS } from "./outbox-batch.ts"
 import { type Delivery, OutboxSender } from "./outbox-sender.ts"
+import { PartialEntries } from "./partial-entries.ts"
 import { TargetQueue } from "./target-queue.ts"
 import { VersionTimes } from "./version-times.ts"
 
@@ -46,10 +48,10 @@ const MAX_LISTED = 10_000
 const MAX_PARKED_PER_TURN = 1000
 /** Obligations in memory, 300 to 400 bytes each; a segment that is read back comes on top. */
 export const MAX_OPEN = 200_000
+/** An obligation with a longer record counts as several. */
+const USUAL_RECORD_BYTES = 256
 /** Entries on the way to one owner: more wait here. Some four batches, so that neither side waits for the other's syncs. */
 const WINDOW = 8192
-/** Entries built in one turn of the event loop. */
-const MAX_PER_TURN = 500
 /** Resolved ones kept in the list before it is copied. */
 const MAX_TAKEN = 10_000
 
@@ -63,6 +65,14 @@ export interface OutboxOptions {
   /** Obligations kept in memory. */
   readonly maxOpen: number
   readonly backlog: Backlog
+  readonly sizes?: InternalSizes
+  /** Those that the derivation of writes fills. */
+  readonly partials?: PartialEntries
+}
+
+/** How much of MAX_OPEN is taken by so many obligations with records of so many bytes. */
+export function loadOf(count: number, bytes: number): number {
+  return Math.max(count, Math.floor(bytes / USUAL_RECORD_BYTES))
 }
 
 export class Outbox {
@@ -70,6 +80,10 @@ export class Outbox {
   readonly #options: OutboxOptions
   readonly #sender: OutboxSender
   readonly #byName = new Map<string, Obligation>()
+  /** Of the records in #byName. */
+  #bytes = 0
+  readonly #sizes: InternalSizes
+  readonly #partials: PartialEntries
   #lastVersion = 0
   readonly #holds: LogHolds
   /** Those at [#firstReady, …) are to be resolved. */
@@ -87,7 +101,16 @@ export class Outbox {
     this.#maxOpen = options.maxOpen
     this.#overflow = new Overflow(options.store, options.backlog)
     this.#holds = new LogHolds(options.store, options.clock)
-    this.#sender = new OutboxSender(options, { left: () => this.#pumpSoon(), nothingToTell: (obligation) => this.#discharge(obligation) })
+    this.#sizes = options.sizes ?? DEFAULT_SIZES
+    this.#partials = options.partials ?? new PartialEntries()
+    this.#sender = new OutboxSender(
+      { ...options, sizes: this.#sizes, partials: this.#partials },
+      { left: () => this.#pumpSoon(), nothingToTell: (obligation) => this.#discharge(obligation) },
+    )
+  }
+
+  get #load(): number {
+    return loadOf(this.#byName.size, this.#bytes)
   }
 
   /** Obligations not discharged; of those that are in the log alone, how often they were passed over. */
@@ -145,10 +168,12 @@ export class Outbox {
     const own = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     checkObligation(own)
     const name = nameOf(own)
+    const partial = this.#partials.take(own)
     // One that is known takes no more room.
-    if (this.#byName.size >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.pass(position.segment)
+    if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.pass(position.segment)
     else {
-      const obligation = this.#upsert(name, own)
+      // An earlier record of the row may be in the log alone: then its owners need the whole entry.
+      const obligation = this.#upsert(name, own, this.#overflow.size === 0 ? partial : null)
       this.#holds.keep(obligation, position)
       if (trace !== null) this.#trace(obligation, trace)
       return obligation
@@ -178,7 +203,7 @@ export class Outbox {
   }
 
   #makeUseOfRoom(): void {
-    if (this.#overflow.size === 0 || this.#stopped || this.#byName.size > this.#maxOpen / 2) return
+    if (this.#overflow.size === 0 || this.#stopped || this.#load > this.#maxOpen / 2) return
     const { liveness } = this.#options
     this.#overflow.readNext((node) => liveness.isAlive(node), (bytes, position) => this.#addAgain(bytes, position), () => this.#makeUseOfRoom())
   }
@@ -195,7 +220,7 @@ export class Outbox {
     let left = MAX_PARKED_PER_TURN
     for (const queue of this.#queues.values()) {
       if (this.#isUp(queue.target)) continue
-      for (let tries = queue.length; tries > 0 && left > 0 && this.#byName.size > kept; tries--, left--) {
+      for (let tries = queue.length; tries > 0 && left > 0 && this.#load > kept; tries--, left--) {
         const obligation = queue.take()
         if (obligation === null) break
         if (!obligation.isOwedTo(queue.target)) continue
@@ -277,17 +302,18 @@ export class Outbox {
     this.#pumpSoon()
   }
 
-  #upsert(name: string, bytes: Buffer): Obligation {
+  /** `partial`: see partial-entries.ts. */
+  #upsert(name: string, bytes: Buffer, partial: Buffer | null = null): Obligation {
     const version = ++this.#lastVersion
     let obligation = this.#byName.get(name)
-    if (obligation === undefined) {
-      obligation = new Obligation(name, bytes, version)
-      this.#byName.set(name, obligation)
-    } else {
-      const isListed = obligation.isUnresolved
-      obligation.renew(bytes, version)
-      if (isListed) return obligation
-    }
+    const before = obligation?.version ?? 0
+    const isListed = obligation?.isUnresolved === true
+    this.#bytes += bytes.length - (obligation?.bytes.length ?? 0)
+    if (obligation === undefined) this.#byName.set(name, (obligation = new Obligation(name, bytes, version)))
+    else obligation.renew(bytes, version)
+    if (partial === null) this.#partials.forget(obligation)
+    else this.#partials.add(obligation, before, partial, this.#options.current().epoch)
+    if (isListed) return obligation
     this.#ready.push(obligation)
     this.#pumpSoon()
     return obligation
@@ -304,13 +330,14 @@ export class Outbox {
 
   /** What changes while a sync is waited for is better told afterwards, once; but not when that would hold up much. */
   get #mayBuild(): boolean {
-    return this.#sender.isIdle || (this.#sender.mayWaitMore && this.#ready.length - this.#firstReady >= MAX_PER_TURN)
+    if (this.#sender.isIdle) return true
+    return this.#sender.mayWaitMore && this.#ready.length - this.#firstReady >= this.#sizes.viewEntriesPerTurn
   }
 
   /** Builds what is ready and what waits for an owner with room, up to a turn's measure; comes back for the rest, then seals. */
   #pump(): void {
     this.#sender.newRound()
-    let left = MAX_PER_TURN
+    let left = this.#sizes.viewEntriesPerTurn
     const ready = this.#ready
     while (left > 0 && this.#firstReady < ready.length) {
       this.#resolve(ready[this.#firstReady++] as Obligation)
@@ -329,7 +356,7 @@ export class Outbox {
         left--
       }
     }
-    if (this.#byName.size > this.#maxOpen / 4) this.#park(this.#maxOpen / 4)
+    if (this.#load > this.#maxOpen / 4) this.#park(this.#maxOpen / 4)
     if (left <= 0 && !this.#sender.hasSealed) this.#pumpSoon()
     else this.#sender.send(this.#queues.values())
   }
@@ -372,7 +399,10 @@ export class Outbox {
 
   #queue(target: number): TargetQueue {
     let queue = this.#queues.get(target)
-    if (queue === undefined) this.#queues.set(target, (queue = new TargetQueue(target, WINDOW)))
+    if (queue === undefined) {
+      queue = new TargetQueue(target, WINDOW, this.#sizes.viewWindowBytes)
+      this.#queues.set(target, queue)
+    }
     return queue
   }
 
@@ -385,6 +415,8 @@ export class Outbox {
   /** REQUIRES: it has ended. */
   #forget(obligation: Obligation): void {
     this.#byName.delete(obligation.name)
+    this.#bytes -= obligation.bytes.length
+    this.#partials.forget(obligation)
     for (const target of obligation.waitsFor) this.#queues.get(target)?.gone()
     this.#holds.letGo(obligation)
   }

@@ -164,3 +164,9 @@ describe("more than there is room for", () => {
     expect(setting.take()).toContain("1 x=1")
   })
 })
+
+test("obligations with long keys leave memory sooner than others", () => {
+  const setting = start("1", 100)
+  for (let count = 0; count < 50; count++) setting.add(String(count).padEnd(10_000, "x"))
+  expect([setting.outbox.size, setting.outbox.kept]).toEqual([50, 3])
+})

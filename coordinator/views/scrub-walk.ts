@@ -6,8 +6,8 @@
 //
 // Both look quickly first: an entry that was read before the base row and is right needs nothing. Only what differs is looked at with care
 // (entry-scrub.ts), by the node that has it.
-import { pushAll } from "../../data/arrays.ts"
 import { ByteReader } from "../../data/bytes.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { LocalStore, RowSink, RowView } from "../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../data/mutation.ts"
 import { decodeRow } from "../../data/row-format.ts"
@@ -31,9 +31,6 @@ import { findingText, mismatchIn } from "./scrub-finding.ts"
 import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
-const ROWS_PER_PAGE = 100
-/** The byte limit of a page of base rows, and of a message with their entries. */
-const PAGE_BYTES = 1 << 20
 const AT_ONCE = 8
 /** Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to arrive. */
 const LOOKS_MS = [100, 500, 2000]
@@ -42,6 +39,8 @@ const OWES_TIMEOUT_MS = 1000
 const COMPARE = { mends: 1, onlyAbsent: 2, given: 4 } as const
 const COMPARE_TIMEOUT_MS = 30_000
 export const MAX_FINDINGS = 10_000
+/** Findings quote whole rows. Characters count as bytes. */
+export const MAX_FINDINGS_BYTES = 16 << 20
 
 /** What was found. */
 export interface ScrubCounts {
@@ -51,8 +50,10 @@ export interface ScrubCounts {
   /** Entries that could not be compared: they change all the time, or a replica did not answer. */
   unsure: number
   readonly mismatches: Record<Mismatch, number>
-  /** Lines of JSON (scrub-finding.ts), up to MAX_FINDINGS. */
+  /** Lines of JSON (scrub-finding.ts), up to MAX_FINDINGS and MAX_FINDINGS_BYTES. */
   readonly findings: string[]
+  /** Absent: 0. */
+  findingsBytes?: number
 }
 
 export function noCounts(): ScrubCounts {
@@ -65,7 +66,14 @@ export function addCounts(to: ScrubCounts, { checked, mended, held, unsure, mism
   to.held += held
   to.unsure += unsure
   for (const kind of Object.keys(mismatches) as Mismatch[]) to.mismatches[kind] += mismatches[kind]
-  pushAll(to.findings, findings.slice(0, Math.max(0, MAX_FINDINGS - to.findings.length)))
+  for (const finding of findings) addFinding(to, finding)
+}
+
+function addFinding(to: ScrubCounts, finding: string): void {
+  const bytes = to.findingsBytes ?? 0
+  if (to.findings.length >= MAX_FINDINGS || bytes >= MAX_FINDINGS_BYTES) return
+  to.findings.push(finding)
+  to.findingsBytes = bytes + finding.length
 }
 
 export interface ScrubWalkOptions {
@@ -75,6 +83,7 @@ export interface ScrubWalkOptions {
   readonly rows: AgreedRows
   readonly entries: EntryScrub
   readonly messages: ScrubMessages
+  readonly sizes: Pick<InternalSizes, "scrubPageRows" | "scrubPageBytes">
   sleep(ms: number): Promise<void>
 }
 
@@ -127,7 +136,7 @@ export class ScrubWalk {
     try {
       for (;;) {
         found.entries = []
-        const isMore = await cursor.next(Math.max(ROWS_PER_PAGE, order.concurrency ?? 0), found)
+        const isMore = await cursor.next(Math.max(this.#options.sizes.scrubPageRows, order.concurrency ?? 0), found)
         await this.#settle(await filterAtOnce(found.entries, order.concurrency, (entry) => this.#isSuspect(entry, order)), order)
         if (!(await order.page(found.token ?? range.end, found.entries.length))) return false
         if (!isMore) return true
@@ -191,7 +200,7 @@ export class ScrubWalk {
     if (outcome === "mended") counts.mended++
     else if (outcome === "held") counts.held++
     counts.mismatches[mismatch]++
-    if (counts.findings.length < MAX_FINDINGS) counts.findings.push(finding)
+    addFinding(counts, finding)
     if (outcome === "wrong" || !isImmediate(view)) return
     const found = this.foundIn(view.id)
     this.#found.set(view.id, { ...found, [mismatch]: found[mismatch] + 1 })
@@ -216,9 +225,9 @@ export class ScrubWalk {
 
   /** The next rows of the range, merged from all replicas. Rejects with a RequestError when one does not answer. */
   async readPage(base: TableSchema, range: TokenRange, from: ReadPosition | null): Promise<BasePage> {
-    const { rows } = this.#options
+    const { rows, sizes: { scrubPageRows: limit, scrubPageBytes: pageBytes } } = this.#options
     const found: RowView[] = []
-    const options = { table: base, nowSeconds: rows.nowSeconds, range, limit: ROWS_PER_PAGE, pageBytes: PAGE_BYTES }
+    const options = { table: base, nowSeconds: rows.nowSeconds, range, limit, pageBytes }
     const page = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
     await rows.read(page.command, page)
     return { rows: found, end: page.end }
@@ -257,7 +266,7 @@ export class ScrubWalk {
       }
     }
     await Promise.all([...byOwner].map(async ([owner, entries]) => {
-      for (const part of inMessages(entries)) {
+      for (const part of inMessages(entries, this.#options.sizes.scrubPageBytes)) {
         const payload = Buffer.concat([flags, ...part])
         const answer = await this.#options.messages.ask(owner, QUESTION.compare, payload, COMPARE_TIMEOUT_MS)
         if (answer === null) counts.unsure += part.length
@@ -298,12 +307,12 @@ export function projectedAt(
   return { view, key: viewPartitionKey(view, viewKey), clustering: Buffer.from(entry.clustering), entry }
 }
 
-/** Splits entries into lists of at most PAGE_BYTES. A larger entry goes alone. */
-function* inMessages(entries: readonly Buffer[]): Generator<Buffer[]> {
+/** Splits entries into lists of at most `maxBytes`. A larger entry goes alone. */
+function* inMessages(entries: readonly Buffer[], maxBytes: number): Generator<Buffer[]> {
   let part: Buffer[] = []
   let bytes = 0
   for (const entry of entries) {
-    if (part.length > 0 && bytes + entry.length > PAGE_BYTES) {
+    if (part.length > 0 && bytes + entry.length > maxBytes) {
       yield part
       part = []
       bytes = 0

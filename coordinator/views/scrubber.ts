@@ -9,6 +9,7 @@
 //    so that another pass follows.
 //
 // On demand a view is gone through by all nodes at once and without pauses: ../view-jobs/.
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -73,7 +74,7 @@ export interface ScrubberOptions {
   readonly owes: () => boolean
   /** Of scrubs of dirty ranges. */
   readonly pace: Pace
-  readonly locationBytes?: number
+  readonly sizes?: InternalSizes
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
@@ -100,15 +101,18 @@ export class Scrubber {
   /** Registers its handlers with the router: before the router starts. */
   constructor(options: ScrubberOptions) {
     this.#options = options
-    const { self, metadata, clock, router, store, voided } = options
+    const { self, metadata, clock, router, store, voided, sizes = DEFAULT_SIZES } = options
     const messages = new ScrubMessages(router, clock, () => metadata.current().epoch, options.incarnation * 0x10000, (error) => this.#failed(error))
     this.messages = messages
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
     const foundAhead = (place: EntryPlace): void => this.#markDirty(place)
     this.entries = new EntryScrub({ store, rows, metadata, voided, clock, foundAhead })
-    this.walk = new ScrubWalk({ self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sleep: (ms) => clock.sleep(ms) })
-    const locator = new EntryLocator({ ...options, messages })
-    this.refresh = new RowRefresh({ rows, locator, walk: this.walk, windowBytes: options.locationBytes ?? 32 << 20 })
+    this.walk = new ScrubWalk({
+      self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sizes,
+      sleep: (ms) => clock.sleep(ms),
+    })
+    const locator = new EntryLocator({ ...options, messages, stepEntries: sizes.refreshStepEntries })
+    this.refresh = new RowRefresh({ rows, locator, walk: this.walk, windowBytes: sizes.refreshWindowBytes })
     this.dirty = new DirtyScrubs({
       ...options, messages, entries: this.entries, walk: this.walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
     })

@@ -11,6 +11,8 @@ import type { Obligation } from "./outbox-obligation.ts"
 
 /** Taken ones kept in the list before it is copied. */
 const MAX_TAKEN = 10_000
+const FIRST_EXPECTED_BYTES = 1 << 20
+const LEAST_EXPECTED_BYTES = 16 << 10
 
 export class TargetQueue {
   readonly target: number
@@ -30,8 +32,14 @@ export class TargetQueue {
   readonly #batches = new Map<number, OutboxBatch>()
   #lastNumber = 0
   #inFlight = 0
+  readonly #windowBytes: number
+  #inFlightBytes = 0
+  /** What an entry counts as while its row is being read: it rises with a large entry, and halves with others. */
+  #expectedBytes: number
 
-  constructor(target: number, window: number) {
+  constructor(target: number, window: number, windowBytes = Infinity) {
+    this.#windowBytes = windowBytes
+    this.#expectedBytes = Math.min(windowBytes, FIRST_EXPECTED_BYTES)
     this.target = target
     this.#window = window
   }
@@ -41,7 +49,8 @@ export class TargetQueue {
     return this.#inFlight
   }
   get hasRoom(): boolean {
-    return this.#inFlight < this.#window
+    const bytes = this.#inFlightBytes + this.#reading.size * this.#expectedBytes
+    return this.#inFlight < this.#window && bytes < this.#windowBytes
   }
   get isWaiting(): boolean {
     return this.#first < this.#waiting.length
@@ -114,8 +123,10 @@ export class TargetQueue {
   }
 
   /** An entry was added to the gathering batch. */
-  added(): void {
+  added(bytes = 0): void {
     this.#inFlight++
+    this.#inFlightBytes += bytes
+    this.#expectedBytes = Math.max(bytes, this.#expectedBytes >>> 1, LEAST_EXPECTED_BYTES)
   }
 
   /** The batch is complete and leaves when it may. */
@@ -129,7 +140,7 @@ export class TargetQueue {
     const batch = this.#batches.get(number)
     if (batch === undefined) return null
     this.#batches.delete(number)
-    if (!batch.isExpired) this.#inFlight -= batch.entries
+    if (!batch.isExpired) this.#free(batch)
     return batch
   }
 
@@ -141,9 +152,14 @@ export class TargetQueue {
       if (batch.sentMs < forgetMs) this.#batches.delete(batch.number)
       if (batch.isExpired) continue
       batch.isExpired = true
-      this.#inFlight -= batch.entries
+      this.#free(batch)
       expired.push(batch)
     }
     return expired
+  }
+
+  #free({ entries, size }: OutboxBatch): void {
+    this.#inFlight -= entries
+    this.#inFlightBytes -= size
   }
 }

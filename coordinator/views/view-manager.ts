@@ -1,5 +1,6 @@
 // The views of one node, wired together: what a write derives, what is owed to whom, what arrives, what is built. Indexes
 // are built beside them: they too are made of rows that are there already.
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { Derive, LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
@@ -20,7 +21,8 @@ import { ViewBuilder } from "./builder.ts"
 import { ViewMessenger } from "./delivery.ts"
 import { ObligationCounter, createDerive } from "./derive.ts"
 import { type DirtyFile, DirtyRanges } from "./dirty-ranges.ts"
-import { MAX_OPEN, Outbox } from "./outbox.ts"
+import { MAX_OPEN, Outbox, loadOf } from "./outbox.ts"
+import { PartialEntries } from "./partial-entries.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./backlog.ts"
 import type { CheckpointFile } from "./checkpoints.ts"
 import type { JobProgress } from "./job-pace.ts"
@@ -49,6 +51,7 @@ export interface ViewManagerOptions {
   readonly dirtyFile: DirtyFile
   readonly buildFile: CheckpointFile
   readonly pace: Pace
+  readonly sizes?: InternalSizes
 }
 
 export class ViewManager {
@@ -68,6 +71,7 @@ export class ViewManager {
   /** Found in the log before the store was open; of segments with too many, only where they are. */
   readonly #replayed: { readonly bytes: Uint8Array; readonly position: LogPosition }[] = []
   readonly #replayedSegments = new Set<number>()
+  #replayedBytes = 0
   #open = false
 
   constructor(options: ViewManagerOptions) {
@@ -75,7 +79,9 @@ export class ViewManager {
     const { self, router, metadata, liveness, clock, voided, store, log } = options
     const current = metadata.current.bind(metadata)
     this.#maxOpen = options.maxOpen ?? MAX_OPEN
-    this.derive = createDerive(self, current, new ObligationCounter(options.incarnation))
+    const { sizes = DEFAULT_SIZES } = options
+    const partials = new PartialEntries()
+    this.derive = createDerive(self, current, new ObligationCounter(options.incarnation), partials)
     const messenger = new ViewMessenger({
       incarnation: options.incarnation, router, store, metadata, clock, voided, waiting: options.waiting, log, reportBug: options.reportBug,
       answered: (target, batch, refused) => {
@@ -88,10 +94,15 @@ export class ViewManager {
     this.dirty = new DirtyRanges(options.dirtyFile)
     this.gaps = new KnownGaps(store, this.dirty)
     const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
-    this.#outbox = new Outbox({ self, backlog, store, current, liveness, clock, delivery: messenger, maxOpen: this.#maxOpen })
+    this.#outbox = new Outbox({
+      self, backlog, store, current, liveness, clock, sizes, partials, delivery: messenger, maxOpen: this.#maxOpen,
+    })
     const shipments = new Shipments({ self, store, current, liveness, clock, delivery: messenger, nextNumber: (target) => this.#outbox.nextNumber(target) })
     const agreement = new BuildAgreement({ router, store, metadata, liveness, clock })
-    this.#builder = new ViewBuilder({ self, store, metadata, outbox: this.#outbox, shipments, agreement, clock, log, file: options.buildFile })
+    this.#builder = new ViewBuilder({
+      self, store, metadata, outbox: this.#outbox, shipments, agreement, clock, log, file: options.buildFile,
+      maxOpenBytes: sizes.viewBuildBytes,
+    })
     this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, () => (store().untoldDeletions?.() ?? 0) > 0)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log })
@@ -148,8 +159,13 @@ export class ViewManager {
 
   /** StoreEvents.obligation. */
   obligation(bytes: Uint8Array, position: LogPosition): void {
-    if (this.#open) this.synchronous.added(bytes, this.#outbox.add(bytes, position, this.#options.router.tracing.trace))
-    else if (this.#replayed.length < this.#maxOpen) this.#replayed.push({ bytes, position })
+    if (this.#open) {
+      this.synchronous.added(bytes, this.#outbox.add(bytes, position, this.#options.router.tracing.trace))
+      return
+    }
+    const hasRoom = loadOf(this.#replayed.length, this.#replayedBytes) < this.#maxOpen
+    this.#replayedBytes += bytes.length
+    if (hasRoom) this.#replayed.push({ bytes, position })
     else this.#replayedSegments.add(position.segment)
   }
 

@@ -18,6 +18,7 @@ import type { TableId } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { RecordExtras } from "../log/commit-log.ts"
 import { FlatDerivation } from "./derive-flat.ts"
+import type { RowContexts } from "./row-contexts.ts"
 import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
 import { EVERY_ROW, PartitionMerge, STEP } from "../merge/partition-merge.ts"
 import { slicesAfter } from "../read/read-run.ts"
@@ -42,6 +43,11 @@ export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExt
   readonly merge = new PartitionMerge()
   /** For the deletions over them that are withheld. */
   readonly withheld = new PartitionMerge()
+  readonly contexts: RowContexts
+
+  constructor(contexts: RowContexts) {
+    this.contexts = contexts
+  }
 
   /** Bytes that it adds to the record. */
   get size(): number {
@@ -56,6 +62,7 @@ export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExt
     this.entryCount = 0
     this.obligationCount = 0
     this.mustCheckEntries = false
+    this.contexts.reset()
   }
   obligation(bytes: Uint8Array): void {
     this.obligations.uint32(bytes.length)
@@ -110,7 +117,7 @@ export function deriveMutation(bytes: Buffer, tables: ReadonlyMap<TableId, Table
     const table = tables.get(bytes.readUInt32BE(update)) as TableStore
     if (table.schema.immediateViews.length > 0 && !deriveFlat(bytes, update, table, tables, derive, out)) {
       const derivation = new UpdateDerivation(table, keyOf(bytes), tokenOf(bytes), decodeUpdate(bytes, update, table), derive, out)
-      derivation.writtenRows()
+      derivation.writtenRows(bytes)
       if (covered !== null && derivation.coveredRows(null, covered) !== null) return false
     }
     update = updateEnd(bytes, update)
@@ -127,7 +134,8 @@ function deriveFlat(bytes: Buffer, update: number, table: TableStore, tables: Re
   for (let left = readUint32(bytes, items); left > 0; left--) {
     if ((itemFlags(bytes, item) & FLAG.static) === 0 && !out.flat.row(bytes, item, table, flat, out.merge, out)) {
       const row = shownRow(decodeRow(new ByteReader(bytes, item)), table)
-      if (row !== null) new UpdateDerivation(table, keyOf(bytes), tokenOf(bytes), { deletion: null, rows: [row], tombstones: [] }, derive, out).writtenRows()
+      const alone = { deletion: null, rows: row === null ? [] : [row], tombstones: [] }
+      new UpdateDerivation(table, keyOf(bytes), tokenOf(bytes), alone, derive, out).writtenRows(bytes)
     }
     item += readUint32(bytes, item)
   }
@@ -220,16 +228,27 @@ class UpdateDerivation {
     this.#merge = out.merge
   }
 
-  writtenRows(): void {
-    for (const row of this.#update.rows) if (!row.isStatic) this.#writtenRow(row)
+  /** `mutation`: the whole one that the update is of. */
+  writtenRows(mutation: Buffer): void {
+    for (const row of this.#update.rows) if (!row.isStatic) this.#writtenRow(mutation, row)
   }
 
-  #writtenRow(row: Row): void {
+  #writtenRow(mutation: Buffer, row: Row): void {
+    const { contexts } = this.#out
+    const { clustering } = row
+    const place = { table: this.#table, token: this.#token, key: this.#key, clustering }
+    const mayAdd = this.#withheldCover(clustering) === null
+    const known = mayAdd ? contexts.find(mutation, place, row) : null
+    if (known !== null) return this.#callPartial(known, row)
     const slice = { start: row.clustering, startInclusive: true, end: row.clustering, endInclusive: true }
     this.#open([slice])
     try {
-      const existing = this.#merge.next() ? decodeRow(new ByteReader(this.#merge.bytes, this.#merge.at)) : null
-      this.#call(row.clustering, existing, row)
+      const merge = this.#merge
+      const existing = this.#covered(clustering, merge.next() ? decodeRow(new ByteReader(merge.bytes, merge.at)) : null)
+      const size = existing === null || existing.cells.length === 0 ? 0 : merge.end - merge.at
+      const context = mayAdd && existing !== null ? contexts.learn(mutation, place, existing, size, row) : null
+      if (context === null) this.#call(clustering, existing, row)
+      else this.#callPartial(context, row)
     } finally {
       this.#merge.close()
     }
@@ -249,7 +268,8 @@ class UpdateDerivation {
         if (step === STEP.end) return null
         if (step === STEP.row) {
           const existing = decodeRow(new ByteReader(merge.bytes, merge.at))
-          if (!this.#isWritten(existing.clustering)) this.#call(existing.clustering, existing, null)
+          const { clustering } = existing
+          if (!this.#isWritten(clustering)) this.#call(clustering, this.#covered(clustering, existing), null)
           rows++
         }
         const isEnough = rows >= most.rows || merge.work >= most.work || this.#out.size >= SHARE_BYTES
@@ -272,9 +292,21 @@ class UpdateDerivation {
     this.#merge.begin(slices, false, this.#table.tombstones)
   }
 
-  #call(clustering: Uint8Array, stored: Row | null, written: Row | null): void {
+  /** The stored row with the deletion that covers it. REQUIRES: the merge is open. */
+  #covered(clustering: Uint8Array, stored: Row | null): Row | null {
+    return withDeletion(stored, this.#merge.covering(clustering, 0, clustering.length), clustering)
+  }
+
+  /** Views hear of the written cells alone: see row-contexts.ts. */
+  #callPartial(context: Row, written: Row): void {
+    const merged = mergeRows([context, written], null)
+    if (merged === null) return
+    const partial = (row: Row): RowView => ({ row, key: this.#key, token: this.#token, isPartial: true })
+    this.#derive(this.#table.schema, partial(context), this.#view(written), partial(merged), this.#out)
+  }
+
+  #call(clustering: Uint8Array, existing: Row | null, written: Row | null): void {
     const schema = this.#table.schema
-    const existing = withDeletion(stored, this.#merge.covering(clustering, 0, clustering.length), clustering)
     const cover = strongerDeletion(this.#incomingCover(clustering), this.#withheldCover(clustering))
     // The mutation's part is not normalised: views must hear of what loses, too.
     const incoming = written === null ? withDeletion(null, cover, clustering) : { ...written, deletion: strongerDeletion(written.deletion, cover) }

@@ -10,12 +10,13 @@ import type { TableFiles } from "../tables/table-files.ts"
 import { DerivedRecord, type ShareLimits, deriveMutation } from "./derive-rows.ts"
 import { LargeDeletions } from "./large-deletions.ts"
 import { applyMutation, checkMutation } from "./mutation-apply.ts"
+import { RowContexts } from "./row-contexts.ts"
 
 export class DerivedWrites {
   readonly #state: StoreState
   readonly #files: TableFiles
   readonly #failures: ReadFailures
-  readonly #derived = new DerivedRecord()
+  readonly #derived: DerivedRecord
   readonly #share: ShareLimits
   readonly largeDeletions: LargeDeletions
 
@@ -23,6 +24,7 @@ export class DerivedWrites {
     this.#state = state
     this.#files = files
     this.#failures = failures
+    this.#derived = new DerivedRecord(new RowContexts(state.options.largeRowBytes))
     this.#share = { rows: state.options.deletedRowsPerShare, work: state.options.rowsPerShare }
     this.largeDeletions = new LargeDeletions(state, files, failures, this.#share, this.#derived, (mutation) => this.#record(mutation, RECORD_KIND.mutation))
   }
@@ -34,6 +36,7 @@ export class DerivedWrites {
     // The rows that it deletes are told later. What was found of them so far does not count: they will come again.
     if (isLarge) this.#derive(bytes, derive, null)
     const position = this.#record(bytes, isLarge ? RECORD_KIND.largeDeletion : RECORD_KIND.mutation)
+    this.#derived.contexts.applied()
     if (space.isFull) this.#files.makeRoom()
     return isLarge ? this.largeDeletions.work(derive).then(() => log.acknowledge(position)) : log.acknowledge(position)
   }

@@ -10,7 +10,7 @@ export type DiskFailurePolicy = "stop" | "stop_paranoid" | "best_effort" | "igno
 
 type StoreSizes = Pick<
   InternalSizes,
-  "rowsPerShare" | "deletedRowsPerShare" | "cursorStepRows" | "cursorStepBytes" | "maxBlockBytes"
+  "rowsPerShare" | "deletedRowsPerShare" | "cursorStepRows" | "cursorStepBytes" | "maxBlockBytes" | "largeRowBytes"
 >
 
 export interface StoreOptions extends StoreSizes {
@@ -83,8 +83,8 @@ export const DEFAULT_STORE_OPTIONS: Omit<StoreOptions, "tables"> = {
 }
 
 export function storeSizes(sizes: InternalSizes): StoreSizes {
-  const { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes } = sizes
-  return { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes }
+  const { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes } = sizes
+  return { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes }
 }
 
 /** For compactions and what else may take long: one more for a small compaction that overtakes the others (compactor.ts), and one for repairs. */

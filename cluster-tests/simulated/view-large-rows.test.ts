@@ -1,0 +1,106 @@
+// Views of large rows: an append costs what it adds, and the memory for entries on their way is bounded in bytes.
+import { afterEach, expect, test, vi } from "vitest"
+import { VERB } from "../../coordinator/requests/messages.ts"
+import { CONSISTENCY } from "../../cql/errors.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { TableStore } from "../../storage/tables/table-store.ts"
+import { operate } from "./members.ts"
+import { forSeeds } from "./seeds.ts"
+import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
+
+const FILE = "cluster-tests/simulated/view-large-rows.test.ts"
+const ONE = { consistency: CONSISTENCY.one }
+const WAIT = "WAIT FOR VIEW k.v"
+
+afterEach(() => void vi.restoreAllMocks())
+
+/** Counts the bytes of view messages that node 1 sends. `isLost`: they do not arrive. */
+function watchMessages(session: ViewSession, isLost = false): { bytes: number } {
+  const sent = { bytes: 0 }
+  const { network } = session.cluster.node(1).parts
+  const send = network.send.bind(network)
+  network.send = (to, lane, bytes) => {
+    if (bytes[0] !== VERB.view) return send(to, lane, bytes)
+    sent.bytes += bytes.length
+    return isLost || send(to, lane, bytes)
+  }
+  return sent
+}
+
+test("appends to a large set neither read nor send the set", async () => {
+  const session = await ViewSession.start(0)
+  await session.run("ALTER TABLE k.t ADD s set<int>")
+  await session.run("CREATE INDEX ON k.t (s)")
+  await session.createView()
+  await session.run(`INSERT INTO k.t (p, a, s) VALUES (1, 1, {${Array.from({ length: 2000 }, (_, n) => n).join()}})`)
+  await session.run(WAIT)
+  const sent = watchMessages(session)
+  const reads = vi.spyOn(TableStore.prototype, "addStored")
+  for (let n = 1; n <= 50; n++) await session.run(`UPDATE k.t SET s = s + {${-n}}, b = ${n} WHERE p = 1`)
+  await session.run(WAIT)
+  const { id } = session.cluster.table("k", "t")
+  expect(reads.mock.contexts.filter((table) => (table as TableStore).id === id)).toHaveLength(3)
+  expect(sent.bytes).toBeLessThan(50 * 2 * 300)
+  const rows = await session.rows("SELECT b, s FROM k.t")
+  for (const node of [1, 2, 3]) expect(await session.rows("SELECT b, s FROM k.v", ONE, node)).toEqual(rows)
+})
+
+test("an old append stays hidden by a tombstone that only the view has purged", async () => {
+  const sizes = { ...DEFAULT_SIZES, largeRowBytes: 1 }
+  const session = await ViewSession.start(0, { nodes: 1, sizes }, 1)
+  await session.run("ALTER TABLE k.t ADD s set<int>")
+  await session.createView("WITH gc_grace_seconds = 1")
+  await session.run("UPDATE k.t USING TIMESTAMP 10 SET a = 1, s = s + {1} WHERE p = 1")
+  await session.run("UPDATE k.t USING TIMESTAMP 30 SET s = s - {2} WHERE p = 1")
+  await operate(session.cluster, 1, "flush")
+  await session.cluster.sleep(200_000)
+  await operate(session.cluster, 1, "compact")
+  await session.run("UPDATE k.t USING TIMESTAMP 20 SET s = s + {2} WHERE p = 1")
+  expect(await session.rows("SELECT s FROM k.v")).toEqual(await session.rows("SELECT s FROM k.t"))
+})
+
+function randomWrite(random: SimulatedRandom): string {
+  const [where, n] = [`WHERE p = ${random.below(3)}`, random.below(12)]
+  const using = random.below(8) === 0 ? "USING TTL 900" : ""
+  const update = (set: string): string => `UPDATE k.t ${using} SET ${set} ${where}`
+  const append = update(`s = s + {${n}}`)
+  const common = [append, append, update(`s = s - {${n}}`), update(`l = l + [${n}], b = ${n}`)]
+  const rare = [
+    update(`a = ${n % 3}`), update(`s = {${n}}`), update(`a = ${n % 3}, l = [${n}] + l`), `DELETE FROM k.t ${where}`,
+    `BEGIN UNLOGGED BATCH ${append}; ${update(`a = ${n % 3}`)}; APPLY BATCH`,
+  ]
+  const choices = random.below(5) === 0 ? rare : common
+  return choices[random.below(choices.length)] as string
+}
+
+forSeeds("views follow appends that are told as partial entries", FILE, 3, async (seed) => {
+  const random = new SimulatedRandom(`appends ${seed}`)
+  const sizes = { ...DEFAULT_SIZES, largeRowBytes: 1 }
+  const session = await ViewSession.start(3, { seed, sizes }, 1 + random.below(3))
+  const { cluster } = session
+  await session.run("ALTER TABLE k.t ADD (s set<int>, l list<int>)")
+  await session.createView()
+  await session.run("CREATE MATERIALIZED VIEW k.w AS SELECT p, s FROM k.t PRIMARY KEY (p)")
+  await session.run("CREATE MATERIALIZED VIEW k.x AS SELECT p, l FROM k.t WHERE a > 0 PRIMARY KEY (p)")
+  for (let round = 0; round < 2; round++) {
+    for (let step = 0; step < 120; step++, await cluster.sleep(random.below(8))) {
+      const [draw, node] = [random.below(80), 1 + random.below(3)]
+      if (draw === 0) {
+        cluster[random.below(2) === 0 ? "kill" : "powerLoss"](node)
+        await cluster.restart(node)
+      } else if (draw === 1) cluster.partition([node], [1, 2, 3].filter((other) => other !== node))
+      else if (draw < 5) cluster.heal()
+      else if (draw === 5) await operate(cluster, node, "flush")
+      else if (draw === 6) session.send("TRUNCATE k.t").catch(() => undefined)
+      else session.send(randomWrite(random), ONE, node).catch(() => undefined)
+    }
+    cluster.heal()
+    await cluster.sleep(12_000)
+    await session.run("SELECT * FROM k.t")
+    for (const view of ["v", "w", "x"]) {
+      await session.run(`WAIT FOR VIEW k.${view}`)
+      expect(await session.one(`REPAIR MATERIALIZED VIEW k.${view} DRY RUN`), view).toMatchObject(NOTHING_FOUND)
+    }
+  }
+})

@@ -1,0 +1,175 @@
+// Lets a write to a large row reach the table's views without a read of that row (docs/views.md, 4.4).
+//
+// A write is an addition when it has no deletion of a row and no cell of any view's context. It cannot move the row
+// in a view, so the view needs only the row's deletion and context cells together with the write's own cells. For large
+// rows these are cached here. Any other write to the row, a purge and a truncation end its entry, by a watch.
+import { Buffer } from "../../runtime/pure.ts"
+import { ByteReader, readUint32 } from "../../data/bytes.ts"
+import type { RowWatch } from "../../data/local-store.ts"
+import { CELL_KIND, type Row } from "../../data/row.ts"
+import { FLAG, decodeRow, itemFlags, rowBytes, someCell } from "../../data/row-format.ts"
+import type { ColumnId, TableSchema } from "../../data/schema.ts"
+import { compareInt64 } from "../../data/timestamp.ts"
+import type { Token } from "../../data/topology.ts"
+import { viewShape } from "../../data/view-shape.ts"
+import { MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
+import type { TableStore } from "../tables/table-store.ts"
+
+const MAX_BYTES = 4 << 20
+/** The memory that a cached row takes beside its keys and cells. */
+const ROW_OVERHEAD_BYTES = 1000
+
+interface Stamp {
+  readonly timestampHigh: number
+  readonly timestampLow: number
+}
+
+export interface RowPlace {
+  readonly table: TableStore
+  readonly token: Token
+  readonly key: Buffer
+  readonly clustering: Uint8Array
+}
+
+interface Cached {
+  readonly schema: TableSchema
+  readonly filesAside: number
+  readonly context: Row
+  readonly bytes: number
+  /** Of the row's cells and deletions that a view may have purged. An older write may lose to one of them. */
+  newestPurgeable: Stamp | null
+  watch: RowWatch
+  isForgotten?: true
+  readonly watchAgain: () => RowWatch
+}
+
+export class RowContexts {
+  readonly #largeRowBytes: number
+  /** The least recently used comes first. */
+  readonly #rows = new Map<string, Cached>()
+  #bytes = 0
+  /** Of the mutation at hand: by table, whether it has only additions; and the cached rows that it adds to. */
+  readonly #isAddition = new Map<TableStore, boolean>()
+  readonly #added: { readonly cached: Cached; readonly written: Row }[] = []
+
+  constructor(largeRowBytes: number) {
+    this.#largeRowBytes = largeRowBytes
+  }
+
+  /** Another mutation begins. */
+  reset(): void {
+    if (this.#isAddition.size === 0) return
+    this.#isAddition.clear()
+    this.#added.length = 0
+  }
+
+  /** The mutation is in the memtables. Its own additions have not changed any context. */
+  applied(): void {
+    if (this.#added.length === 0) return
+    for (const { cached, written } of this.#added) {
+      if (cached.isForgotten === true) continue
+      cached.newestPurgeable = newestPurgeable(written, cached.newestPurgeable)
+      cached.watch.close()
+      cached.watch = cached.watchAgain()
+    }
+    this.#added.length = 0
+  }
+
+  /** The context of the row, if it is cached and `written`, a row of `mutation`, can be derived from it alone. */
+  find(mutation: Buffer, place: RowPlace, written: Row): Row | null {
+    if (this.#rows.size === 0) return null
+    const name = nameOf(place)
+    const cached = this.#rows.get(name)
+    if (cached === undefined) return null
+    const { schema, filesAside } = place.table
+    const isCurrent = cached.watch.isUntouched && cached.schema === schema && cached.filesAside === filesAside
+    if (!isCurrent || !isNewer(written, cached.newestPurgeable) || !this.#addsOnly(mutation, place.table)) return null
+    this.#rows.delete(name)
+    this.#rows.set(name, cached)
+    this.#added.push({ cached, written })
+    return cached.context
+  }
+
+  /** Caches the context of a row of `size` bytes that was read in full, if that is worth it; then as `find`. */
+  learn(mutation: Buffer, place: RowPlace, existing: Row, size: number, written: Row): Row | null {
+    const { table, token } = place
+    if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return null
+    const name = nameOf(place)
+    this.#forget(name)
+    const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))
+    // The row's cells point into buffers that are used again.
+    const own = rowBytes({ ...existing, marker: null, complexDeletions: [], cells })
+    const context = decodeRow(new ByteReader(Buffer.from(own)))
+    const key = Buffer.from(place.key)
+    const watchAgain = (): RowWatch => table.watches.open(token, key, Buffer.from(context.clustering))
+    const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + own.length)
+    this.#rows.set(name, {
+      schema: table.schema, filesAside: table.filesAside, context, bytes,
+      newestPurgeable: newestPurgeable(existing, null), watch: watchAgain(), watchAgain,
+    })
+    this.#bytes += bytes
+    for (const oldest of this.#rows.keys()) {
+      if (this.#bytes <= MAX_BYTES) break
+      this.#forget(oldest)
+    }
+    return this.find(mutation, place, written)
+  }
+
+  #forget(name: string): void {
+    const cached = this.#rows.get(name)
+    if (cached === undefined) return
+    cached.isForgotten = true
+    cached.watch.close()
+    this.#rows.delete(name)
+    this.#bytes -= cached.bytes
+  }
+
+  #addsOnly(mutation: Buffer, table: TableStore): boolean {
+    let isAddition = this.#isAddition.get(table)
+    if (isAddition === undefined) this.#isAddition.set(table, (isAddition = addsOnly(mutation, table.schema)))
+    return isAddition
+  }
+}
+
+function addsOnly(bytes: Buffer, table: TableSchema): boolean {
+  const isOfContext = (column: ColumnId): boolean => isContext(table, column)
+  let update = keyEnd(bytes, 0)
+  for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--, update = updateEnd(bytes, update)) {
+    if (readUint32(bytes, update) !== table.id) continue
+    if (hasPartitionDeletion(bytes, update)) return false
+    for (let item = itemsAt(bytes, update) + 4; item < updateEnd(bytes, update); item += readUint32(bytes, item)) {
+      const isDeletion = (itemFlags(bytes, item) & (FLAG.range | FLAG.deletion)) !== 0
+      if (isDeletion || someCell(bytes, item, isOfContext)) return false
+    }
+  }
+  return true
+}
+
+function isContext({ immediateViews }: TableSchema, column: ColumnId): boolean {
+  return immediateViews.some((view) => view.view === null || viewShape(view).contextOf.has(column))
+}
+
+function nameOf({ table, key, clustering }: RowPlace): string {
+  return `${table.id} ${key.length} ${Buffer.concat([key, clustering]).toString("latin1")}`
+}
+
+function compareStamps(a: Stamp, b: Stamp): number {
+  return compareInt64(a.timestampHigh, a.timestampLow, b.timestampHigh, b.timestampLow)
+}
+
+function isNewer({ marker, cells }: Row, than: Stamp | null): boolean {
+  if (than === null) return true
+  return (marker === null || compareStamps(marker, than) > 0) && cells.every((cell) => compareStamps(cell, than) > 0)
+}
+
+function newestPurgeable({ marker, complexDeletions, cells }: Row, known: Stamp | null): Stamp | null {
+  let newest = known
+  const note = ({ timestampHigh, timestampLow }: Stamp): void => {
+    const stamp = { timestampHigh, timestampLow }
+    if (newest === null || compareStamps(stamp, newest) > 0) newest = stamp
+  }
+  if (marker !== null && marker.expiresAt !== 0) note(marker)
+  for (const { deletion } of complexDeletions) note(deletion)
+  for (const cell of cells) if (cell.kind !== CELL_KIND.plain) note(cell)
+  return newest
+}
