@@ -140,18 +140,21 @@ test("grouping by a function of a masked column is a search of it", async () => 
   await expect(ask("u", query)).rejects.toThrow("cannot query masked columns [born]")
 })
 
-test("traces do not show the token of a masked partition key", async () => {
+test("neither token() nor traces show tokens of a table with a masked partition key", async () => {
   const { cluster, ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(
-    "CREATE TABLE ks.p (pin int MASKED WITH DEFAULT PRIMARY KEY)", "GRANT SELECT ON ks.p TO u",
-    ...IDS.map((id) => `INSERT INTO ks.p (pin) VALUES (${id})`),
+    "CREATE TABLE ks.p (pin int MASKED WITH DEFAULT PRIMARY KEY, v int)", "CREATE INDEX ON ks.p (v)",
+    "GRANT SELECT ON ks.p TO u",
+    ...IDS.map((id) => `INSERT INTO ks.p (pin, v) VALUES (${id}, 0)`),
   )
   const token = (await ask("cassandra", "SELECT token(pin) FROM ks.p")).rows[0]![0]!.readBigInt64BE()
   const first = await ask("u", "SELECT token(pin) FROM ks.p", { pageSize: 1 })
   expect(first.rows[0]![0]!.readBigInt64BE()).not.toBe(token)
   await ask("u", "SELECT token(pin) FROM ks.p", { pageSize: 1, pagingState: first.pagingState, traced: true })
+  await ask("u", "SELECT v FROM ks.p WHERE v = 0", { traced: true })
   await cluster.sleep(1000)
   const events = await ask("u", "SELECT activity FROM system_traces.events", { consistency: CONSISTENCY.one })
   expect(String(events.rows)).toContain("Executing seq scan")
   expect(String(events.rows)).not.toContain(String(token).slice(0, -2))
+  expect(String(events.rows)).not.toContain("sstables on p for")
 })

@@ -2,7 +2,7 @@
 import type { Derive } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
-import type { Token } from "../../data/topology.ts"
+import type { Token, TokenRange } from "../../data/topology.ts"
 import { toBigInt } from "../../data/timestamp.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
@@ -44,7 +44,7 @@ function tellView(trace: Trace, table: TableSchema | null): void {
 /** `sstables`: that the table has. */
 export function tracedRead(trace: Trace, { table, target }: ReadCommand, sstables: number, counts: ReadCounts, read: () => Maybe<void>): Maybe<void> {
   if (target.kind === "partition") trace.event(`Executing single-partition query on ${table.name}`)
-  else trace.event(`Executing seq scan across ${sstables} sstables on ${table.name} for (${tokenText(target.range.start)}, ${tokenText(target.range.end)}]`)
+  else trace.event(`Executing seq scan across ${sstables} sstables on ${table.name}${rangeText(table, target.range)}`)
   return whenDone(read(), () => {
     if (target.kind === "partition") trace.event(`Merged data from memtables and ${counts.sstables} sstables`)
     trace.event(`Read ${counts.rows} live rows and ${counts.tombstones} tombstone cells`)
@@ -61,6 +61,11 @@ function whenDone<T>(work: Maybe<T>, tell: () => void): Maybe<T> {
     tell()
     return result
   })
+}
+
+/** An index read narrows its range to the tokens of rows, and the token of a masked key would give the key away. */
+function rangeText({ partitionKey }: TableSchema, { start, end }: TokenRange): string {
+  return partitionKey.some(({ mask }) => mask !== undefined) ? "" : ` for (${tokenText(start)}, ${tokenText(end)}]`
 }
 
 function tokenText({ high, low }: Token): string {
