@@ -93,6 +93,22 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
       return async () => assert.equal((await query(select)).rows.length, 1)
     },
   },
+  onCollections("a filter of N CONTAINS on N elements", (size) =>
+    `SELECT p FROM ks.t WHERE ${list(size, (i) => `l CONTAINS ${i}`, " AND ")} ALLOW FILTERING`),
+  onCollections("N conditions with CONTAINS on N elements", (size) =>
+    `UPDATE ks.t SET v = 1 WHERE p = 1 IF ${list(size, (i) => `l CONTAINS ${i}`, " AND ")}`),
+  onCollections("N selected elements of a map", (size) => `SELECT ${list(size, (i) => `m[${i}]`)} FROM ks.t`),
+  {
+    name: "ALTER TABLE that drops and adds N columns",
+    size: 400,
+    async prepare({ query }, size) {
+      await query(wideTable(size))
+      return async () => {
+        await query(`ALTER TABLE ks.t DROP (${list(size, (i) => `c${i}`)})`)
+        await query(`ALTER TABLE ks.t ADD (${list(size, (i) => `c${i} int`)})`)
+      }
+    },
+  },
   {
     name: "CREATE MATERIALIZED VIEW with N columns",
     size: 300,
@@ -117,6 +133,17 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
     },
   },
 ]
+
+/** One statement on a row with a list and a map of N elements each. */
+function onCollections(name: string, statement: (size: number) => string): GrowthWorkload {
+  const prepare: GrowthWorkload["prepare"] = async ({ query }, size) => {
+    await query("CREATE TABLE ks.t (p int PRIMARY KEY, v int, l list<int>, m map<int, int>)")
+    await query(`INSERT INTO ks.t (p, l, m) VALUES (1, [${list(size, String)}], {${list(size, (i) => `${i}: 1`)}})`)
+    const text = statement(size)
+    return async () => assert.equal((await query(text)).rows.length, 1)
+  }
+  return { name, size: 500, prepare }
+}
 
 async function appends(node: GrowthNode, size: number, hasView: boolean): Promise<() => Promise<void>> {
   await node.query(SET_TABLE)

@@ -41,3 +41,12 @@ test("user types of user types multiply up to a limit, from whichever end they g
     await expect(ask(text)).rejects.toThrow("at most 70000 are allowed")
   }
 })
+
+test("thousands of conditions on one collection are each tested", async () => {
+  const numbers = Array.from({ length: 3000 }, (_, index) => (index * 7) % 3000)
+  await ask("CREATE TABLE ks.lists (k int PRIMARY KEY, v int, l list<int>)")
+  await ask(`INSERT INTO ks.lists (k, l) VALUES (1, [${numbers.join()}])`)
+  const update = `UPDATE ks.lists SET v = 1 WHERE k = 1 IF ${numbers.map((n) => `l CONTAINS ${n}`).join(" AND ")}`
+  expect((await ask(update)).rows[0]?.[0]?.[0]).toBe(1)
+  for (const absent of [-1, 3000]) expect((await ask(`${update} AND l CONTAINS ${absent}`)).rows[0]?.[0]?.[0]).toBe(0)
+})

@@ -81,46 +81,61 @@ function alterMask({ mask, column: name, ifExists }: Alteration<"mask">, { table
 
 function addColumns(alteration: Alteration<"add">, { keyspace, table, views, masks }: Alteree): TableDescriptor[] {
   if (table.compact === true) throw new InvalidRequestError("Cannot add new column to a COMPACT STORAGE table")
-  let next = table
-  let nextViews = views
   const hasIndexedKey = table.columns.some((column) => column.position >= 0 && dependentIndexes(table, column) !== null)
+  const comesBack = views.length === 0 && !hasIndexedKey
+  const facts: TableFacts = {
+    hasClustering: table.columns.some(({ kind }) => kind === "clustering"),
+    hasCounters: table.columns.some((column) => !isKey(column) && isCounter(column.type)),
+    dropped: new Map(table.droppedColumns.map((column) => [column.name, column])),
+  }
+  const names = new Set(visibleByName(table).keys())
+  const added: ColumnDescriptor[] = []
+  let { nextColumnId } = table
   for (const definition of alteration.columns) {
-    if (visible(next, definition.name) !== undefined) {
+    if (names.has(definition.name)) {
       if (alteration.ifNotExists) continue
       throw new InvalidRequestError(`Column with name '${definition.name}' already exists`)
     }
     checkNoAlias(views, definition.name)
+    // A column that was dropped gets its id again, and with it what was written later than the drop. With views, or
+    // indexes of key columns, it does not: they have heard nothing of these cells, and would lack what the table shows.
+    const id = (comesBack ? facts.dropped.get(definition.name)?.id : undefined) ?? nextColumnId
+    nextColumnId = Math.max(nextColumnId, id + 1)
+    names.add(definition.name)
     // Also where masks are switched off, as in Cassandra.
-    const column = withMask(newColumn(definition, next, keyspace, views.length === 0 && !hasIndexedKey), definition.mask, masks)
-    next = { ...next, columns: [...next.columns, column], nextColumnId: Math.max(next.nextColumnId, column.id + 1) }
-    if (column.kind === "regular") nextViews = nextViews.map((view) => viewWithColumn(view, column))
+    added.push(withMask({ id, ...newColumn(definition, table, keyspace, facts) }, definition.mask, masks))
   }
-  return [next, ...nextViews]
+  const regulars = added.filter(({ kind }) => kind === "regular")
+  const next = { ...table, columns: [...table.columns, ...added], nextColumnId }
+  return [next, ...views.map((view) => viewWithColumns(view, regulars))]
 }
 
-/**
- * `comesBack`: a column that was dropped gets its id again, and with it what was written later than the drop. With views, or indexes
- * of key columns, it does not: they have heard nothing of these cells, and would lack what the table shows.
- */
-function newColumn(definition: ColumnDefinition, table: TableDescriptor, keyspace: KeyspaceDescriptor, comesBack: boolean): ColumnDescriptor {
+/** What each new column is checked against, worked out once for the statement. */
+interface TableFacts {
+  readonly hasClustering: boolean
+  readonly hasCounters: boolean
+  /** The last dropped column of each name. */
+  readonly dropped: ReadonlyMap<string, DroppedColumn>
+}
+
+function newColumn(
+  definition: ColumnDefinition, table: TableDescriptor, keyspace: KeyspaceDescriptor, facts: TableFacts,
+): Omit<ColumnDescriptor, "id"> {
   const { name } = definition
   checkColumnName(name)
   const type = resolveType(definition.type, typeScope(keyspace))
-  if (definition.static && !table.columns.some((column) => column.kind === "clustering")) refuseStatics()
+  if (definition.static && !facts.hasClustering) refuseStatics()
   checkNestedCollections(type, ` for column ${name}`)
   const kind = definition.static ? "static" : "regular"
-  const dropped = table.droppedColumns.findLast((column) => column.name === name)
+  const dropped = facts.dropped.get(name)
   if (dropped !== undefined && isCounter(dropped.type)) throw new InvalidRequestError(`Cannot re-add previously dropped counter column ${name}`)
   if (dropped !== undefined) checkReadded(dropped, { name, type, kind })
-  checkCounters(table, name, type)
-  const id = dropped !== undefined && comesBack ? dropped.id : table.nextColumnId
-  return { id, name, type, kind, position: -1, reversed: false, hidden: null }
+  checkCounters(table, facts.hasCounters, name, type)
+  return { name, type, kind, position: -1, reversed: false, hidden: null }
 }
 
 /** A table has counters only, or none, outside its key. */
-function checkCounters(table: TableDescriptor, name: string, type: CqlType): void {
-  const others = table.columns.filter((column) => column.kind === "regular" || column.kind === "static")
-  const hasCounters = others.some((column) => isCounter(column.type))
+function checkCounters(table: TableDescriptor, hasCounters: boolean, name: string, type: CqlType): void {
   const where = `${table.keyspace}.${table.name}`
   if (isCounter(type) && !hasCounters) throw new ConfigurationError(`${where}: Cannot have a counter column ("${name}") in a non counter table`)
   if (!isCounter(type) && hasCounters) throw new ConfigurationError(`${where}: Cannot have a non counter column ("${name}") in a counter table`)
@@ -153,38 +168,39 @@ function fixedSize(type: CqlType): number {
 
 const FIXED_SIZES: Readonly<Partial<Record<NativeTypeName, number>>> = { boolean: 1, int: 4, float: 4, bigint: 8, counter: 8, double: 8, timestamp: 8, uuid: 16, timeuuid: 16 }
 
-/** The view once its base has the regular column `added`. */
-function viewWithColumn(table: TableDescriptor, added: ColumnDescriptor): TableDescriptor {
+/** The view once its base has the regular columns `added`. */
+function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescriptor[]): TableDescriptor {
   const view = table.view as ViewDescriptor
-  const pair = { base: added.id, view: table.nextColumnId }
-  if (view.includeAllColumns) {
-    return withViewColumn(table, { ...added, id: pair.view }, { ...view, selected: [...view.selected, pair] })
-  }
-  if (view.newKeyColumns.length > 0) return table
-  const column: ColumnDescriptor = { ...added, id: pair.view, name: hiddenName("virtual", added.name), hidden: "virtual" }
-  return withViewColumn(table, column, { ...view, virtual: [...view.virtual, pair] })
-}
-
-function withViewColumn(table: TableDescriptor, column: ColumnDescriptor, view: ViewDescriptor): TableDescriptor {
-  return { ...table, columns: [...table.columns, column], nextColumnId: table.nextColumnId + 1, view }
+  const { includeAllColumns } = view
+  if (added.length === 0 || (!includeAllColumns && view.newKeyColumns.length > 0)) return table
+  const pairs = added.map(({ id }, index) => ({ base: id, view: table.nextColumnId + index }))
+  const columns = added.map((column, index): ColumnDescriptor => {
+    const shown = { ...column, id: table.nextColumnId + index }
+    return includeAllColumns ? shown : { ...shown, name: hiddenName("virtual", column.name), hidden: "virtual" }
+  })
+  const held = includeAllColumns ? { selected: [...view.selected, ...pairs] } : { virtual: [...view.virtual, ...pairs] }
+  const nextColumnId = table.nextColumnId + added.length
+  return { ...table, columns: [...table.columns, ...columns], nextColumnId, view: { ...view, ...held } }
 }
 
 function dropColumns(alteration: Alteration<"drop">, { keyspace, table, masks }: Alteree, nowMicros: number): TableDescriptor {
   const droppedAtMicros = alteration.usingTimestamp === null ? nowMicros : Number(alteration.usingTimestamp)
   if (!Number.isSafeInteger(droppedAtMicros)) throw new InvalidRequestError(`Invalid timestamp ${alteration.usingTimestamp ?? ""}`)
   const hasExtensions = masks.functions.hasViewExtensions === true
-  let next = table
+  const byName = visibleByName(table)
+  const dropped: DroppedColumn[] = []
   for (const name of new Set(alteration.columns)) {
-    const column = visible(next, name)
+    const column = byName.get(name)
     if (column === undefined) {
       if (alteration.ifExists) continue
       throw new InvalidRequestError(`Column ${quoteIdentifier(name)} was not found in table '${table.keyspace}.${table.name}'`)
     }
     checkDroppable(column, table, keyspace, hasExtensions)
-    const dropped: DroppedColumn = { id: column.id, name, type: expandUserTypes(column.type), kind: column.kind, droppedAtMicros }
-    next = { ...next, columns: next.columns.filter(({ id }) => id !== column.id), droppedColumns: [...next.droppedColumns, dropped] }
+    dropped.push({ id: column.id, name, type: expandUserTypes(column.type), kind: column.kind, droppedAtMicros })
   }
-  return next
+  const ids = new Set(dropped.map(({ id }) => id))
+  const columns = table.columns.filter(({ id }) => !ids.has(id))
+  return { ...table, columns, droppedColumns: [...table.droppedColumns, ...dropped] }
 }
 
 function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, keyspace: KeyspaceDescriptor, hasViewExtensions: boolean): void {
@@ -204,16 +220,17 @@ function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, keyspa
 }
 
 function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: Alteree): TableDescriptor[] {
-  let tables: readonly TableDescriptor[] = [table, ...dependentViews(keyspace, table)]
+  const byName = visibleByName(table)
+  // The table's own columns are renamed in `byName`, which saves a copy of all of them for each rename.
+  let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...dependentViews(keyspace, table)]
   for (const { from, to } of alteration.columns) {
-    const current = tables[0] as TableDescriptor
-    const column = visible(current, from)
+    const column = byName.get(from)
     // Also with IF EXISTS.
     if (column === undefined) throw undefinedColumn(from, table)
     if (!isKey(column)) throw new InvalidRequestError(`Cannot rename non PRIMARY KEY column ${quoteIdentifier(from)}`)
     const indexes = dependentIndexes(table, column)
     if (indexes !== null) throw new InvalidRequestError(`Can't rename column ${quoteIdentifier(from)} because it has dependent secondary indexes (${indexes})`)
-    if (visible(current, to) !== undefined) {
+    if (byName.has(to)) {
       throw new InvalidRequestError(
         `Cannot rename column ${quoteIdentifier(from)} to ${quoteIdentifier(to)} in table '${table.keyspace}.${table.name}'; another column with that name already exists`,
       )
@@ -221,8 +238,11 @@ function renameColumns(alteration: Alteration<"rename">, { keyspace, table, view
     checkColumnName(to)
     checkNoAlias(views, to)
     tables = withRenamedColumn(tables, { from, to })
+    byName.delete(from)
+    byName.set(to, { ...column, name: to })
   }
-  return [...tables]
+  const byId = new Map([...byName.values()].map((column) => [column.id, column]))
+  return [{ ...table, columns: table.columns.map((column) => byId.get(column.id) ?? column) }, ...tables.slice(1)]
 }
 
 function changeOptions(alteration: Alteration<"options">, { keyspace, table }: Alteree): TableDescriptor {
@@ -236,6 +256,10 @@ function changeOptions(alteration: Alteration<"options">, { keyspace, table }: A
 
 function visible(table: TableDescriptor, name: string): ColumnDescriptor | undefined {
   return table.columns.find((column) => column.name === name && column.hidden === null)
+}
+
+function visibleByName({ columns }: TableDescriptor): Map<string, ColumnDescriptor> {
+  return new Map(columns.filter(({ hidden }) => hidden === null).map((column) => [column.name, column]))
 }
 
 function isKey(column: ColumnDescriptor): boolean {

@@ -149,7 +149,8 @@ function checkPrimaryKey(table: string, primaryKey: PrimaryKeyDefinition, column
 /** Clustering column to whether it descends. */
 function clusteringDirections(statement: CreateTableStatement, primaryKey: PrimaryKeyDefinition): ReadonlyMap<string, boolean> {
   const order = checkClusteringOrder(statement.clusteringOrder, `table '${writtenName(statement.table)}'`)
-  const strangers = [...order.keys()].filter((name) => !primaryKey.clustering.includes(name))
+  const clustering = new Set(primaryKey.clustering)
+  const strangers = [...order.keys()].filter((name) => !clustering.has(name))
   if (strangers.length > 0) {
     throw new InvalidRequestError(`Only clustering key columns can be defined in CLUSTERING ORDER directive: [${strangers.join(", ")}] are not clustering columns`)
   }

@@ -4,6 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { Cell } from "../../data/row.ts"
 import type { AggregateFunction, AggregateState } from "../functions/function.ts"
 import type { Selectable } from "../language/ast-terms.ts"
+import type { ValueParts } from "../statements/value-parts.ts"
 
 /** The values of the row at hand by slot: a RowReader, or what was kept of a group's first row. */
 export interface RowValues {
@@ -11,6 +12,14 @@ export interface RowValues {
   value(slot: number): Buffer | null
   /** Live cells in path order; only when the selection asked for cells. */
   cells(slot: number): readonly Cell[]
+  /** Large values that selectors have unpacked, by their offset in memory. Reset when the row changes. */
+  unpacked?: Map<number, UnpackedValue> | undefined
+}
+
+export interface UnpackedValue {
+  readonly type: CqlType
+  readonly value: Uint8Array
+  readonly parts: ValueParts
 }
 
 export interface Scope {

@@ -28,12 +28,13 @@ const MONOTONIC = new Set([
 export function compileGrouping(table: TableSchema, groupBy: readonly Selectable[], where: WhereClause, context: TermContext): Grouping | null {
   if (groupBy.length === 0) return null
   const key = [...table.partitionKey, ...table.clustering]
+  const inKey = new Set(key)
   let last: Grouping["last"] = null
   let next = 0
   for (const selectable of groupBy) {
     if (last !== null) throw new InvalidRequestError("Functions are only supported on the last element of the GROUP BY clause")
     const column = groupedColumn(table, selectable)
-    if (!key.includes(column)) throw new InvalidRequestError(`Group by is currently only supported on the columns of the PRIMARY KEY, got ${column.name}`)
+    if (!inKey.has(column)) throw new InvalidRequestError(`Group by is currently only supported on the columns of the PRIMARY KEY, got ${column.name}`)
     while (key[next] !== column) {
       const skipped = key[next++]
       if (skipped === undefined || !isFixed(skipped, where)) throw new InvalidRequestError(ORDER)

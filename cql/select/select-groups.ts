@@ -22,6 +22,7 @@ import type { GroupFigures } from "./view-aggregates.ts"
 
 /** What is kept of a group's first row. */
 class FirstRow implements RowValues {
+  unpacked: RowValues["unpacked"] = undefined
   readonly #values: (Buffer | null)[]
   readonly #cells: (readonly Cell[])[]
   constructor(slots: number) {
@@ -29,6 +30,7 @@ class FirstRow implements RowValues {
     this.#cells = new Array<readonly Cell[]>(slots).fill([])
   }
   keep(row: RowReader): void {
+    this.unpacked = undefined
     for (let slot = 0; slot < this.#values.length; slot++) {
       this.#values[slot] = copyOf(row.value(slot))
       this.#cells[slot] = row.cells(slot).map(copyOfCell)

@@ -213,9 +213,11 @@ function requiredPart(value: ReturnType<CompiledTerm["value"]>, index: number, c
 
 function clusteringColumns(table: TableSchema, names: readonly string[], text: () => string): readonly ColumnSchema[] {
   const columns = names.map((name) => columnNamed(table, name))
+  const seen = new Set<ColumnSchema>()
   columns.forEach((column, index) => {
     if (column.kind !== "clustering") throw new InvalidRequestError(`Multi-column relations can only be applied to clustering columns but was applied to: ${column.name}`)
-    if (columns.indexOf(column) !== index) throw new InvalidRequestError(`Column "${column.name}" appeared twice in a relation: ${text()}`)
+    if (seen.has(column)) throw new InvalidRequestError(`Column "${column.name}" appeared twice in a relation: ${text()}`)
+    seen.add(column)
     const previous = columns[index - 1]
     if (previous !== undefined && column.position !== previous.position + 1) {
       throw new InvalidRequestError(`Clustering columns must appear in the PRIMARY KEY order in multi-column relations: ${text()}`)

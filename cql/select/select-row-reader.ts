@@ -22,13 +22,15 @@ const NO_BYTES = Buffer.alloc(0)
 
 export class RowReader implements RowValues {
   readonly columns: readonly ColumnSchema[]
+  unpacked: RowValues["unpacked"] = undefined
   readonly #keySlots: readonly number[]
+  /** In the order of their columns. */
   readonly #clusteringSlots: readonly number[]
   readonly #staticSlots: readonly number[]
   readonly #regularSlots: readonly number[]
   readonly #computed: readonly { readonly slot: number; readonly evaluate: Evaluator; readonly sources: readonly number[] }[]
   /** By column id; -1: not wanted. Statics and regulars only. */
-  readonly #slotById: Int16Array
+  readonly #slotById: Int32Array
   readonly #keyColumns: number
   /** The table, when its rows say how the values of their partition key were written; else null. */
   readonly #writesKeys: TableSchema | null
@@ -44,7 +46,11 @@ export class RowReader implements RowValues {
   constructor(table: TableSchema, wanted: readonly ColumnSchema[], needsCells: boolean) {
     // The sources of computed columns get slots behind those that are wanted.
     const columns = [...wanted]
-    const slotOf = (column: ColumnSchema): number => (columns.includes(column) ? columns.indexOf(column) : columns.push(column) - 1)
+    const slots = new Map(wanted.map((column, slot) => [column, slot]))
+    const slotOf = (column: ColumnSchema): number => {
+      if (!slots.has(column)) slots.set(column, columns.push(column) - 1)
+      return slots.get(column) as number
+    }
     this.#computed = wanted.flatMap(({ computed }, slot) => {
       if (computed === undefined) return []
       return [{ slot, evaluate: evaluatorOf(table, computed), sources: computed.sources.map((id) => slotOf(table.columnById[id] as ColumnSchema)) }]
@@ -52,10 +58,10 @@ export class RowReader implements RowValues {
     this.columns = columns
     const slotsOf = (kind: ColumnSchema["kind"]): number[] => columns.flatMap((column, slot) => (column.kind === kind ? [slot] : []))
     this.#keySlots = slotsOf("partition_key")
-    this.#clusteringSlots = slotsOf("clustering")
+    this.#clusteringSlots = slotsOf("clustering").sort((a, b) => this.#positionOf(a) - this.#positionOf(b))
     this.#staticSlots = slotsOf("static")
     this.#regularSlots = slotsOf("regular")
-    this.#slotById = new Int16Array(table.columnById.length).fill(-1)
+    this.#slotById = new Int32Array(table.columnById.length).fill(-1)
     for (const slot of [...this.#staticSlots, ...this.#regularSlots]) this.#slotById[(columns[slot] as ColumnSchema).id] = slot
     this.#keyColumns = table.partitionKey.length
     this.#writesKeys = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
@@ -69,6 +75,7 @@ export class RowReader implements RowValues {
   /** Starts a partition: the key's values are known, the static ones null until `staticRow`. REQUIRES: the key stays as it is. */
   partition(key: Uint8Array): void {
     this.#key = key
+    this.unpacked = undefined
     this.#takeKey(key)
     this.#clear(this.#staticSlots)
   }
@@ -106,17 +113,24 @@ export class RowReader implements RowValues {
 
   /** The row's clustering values only, and those of its partition key as they were written. */
   clustering(bytes: Buffer, from: number): void {
+    this.unpacked = undefined
     if (this.#writesKeys !== null) this.#takeKey(writtenPartitionKey(this.#writesKeys, this.#key, bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))))
     const slots = this.#clusteringSlots
     if (slots.length === 0) return
     // Slots may ask for clustering columns in any order and more than once: walk the values, serve each asker.
     let at = clusteringStart(from)
     const end = clusteringEnd(bytes, from)
-    for (let position = 0; at < end; position++) {
+    for (let position = 0, next = 0; at < end; position++) {
       const length = bytes.readInt32BE(at)
-      for (const slot of slots) if ((this.columns[slot] as ColumnSchema).position === position) this.#set(slot, bytes, at + 4, length)
+      for (; next < slots.length && this.#positionOf(slots[next] as number) === position; next++) {
+        this.#set(slots[next] as number, bytes, at + 4, length)
+      }
       at += 4 + Math.max(length, 0)
     }
+  }
+
+  #positionOf(slot: number): number {
+    return (this.columns[slot] as ColumnSchema).position
   }
 
   /** A partition without rows: clustering and regular columns are null. */

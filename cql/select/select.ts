@@ -11,7 +11,7 @@ import type { Term } from "../language/ast-terms.ts"
 import { compileTerm } from "../statements/compile-term.ts"
 import { EqualValues } from "../statements/equal-values.ts"
 import { resultMetadata } from "../statements/result-metadata.ts"
-import { compileCondition, compileFilter } from "./row-filter.ts"
+import { compileConditions, compileFilter } from "./row-filter.ts"
 import type { Grouping } from "./select-definition.ts"
 import { compileGrouping } from "./select-grouping.ts"
 import { compileHaving, havingOf } from "./select-having.ts"
@@ -58,14 +58,14 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   const limit = compileLimit(statement.limit, "[limit]", table, termContext)
   const perPartitionLimit = compileLimit(statement.perPartitionLimit, "[per_partition_limit]", table, termContext)
 
-  const filterColumns: ColumnSchema[] = []
-  const slotOf = (column: ColumnSchema): number => {
-    const slot = filterColumns.indexOf(column)
-    return slot >= 0 ? slot : filterColumns.push(column) - 1
-  }
+  const filterColumns = [
+    ...new Set([...where.filters.flatMap(({ columns }) => columns), ...where.conditions.map(({ column }) => column)]),
+  ]
+  const slots = new Map(filterColumns.map((column, slot) => [column, slot]))
+  const slotOf = (column: ColumnSchema): number => slots.get(column) as number
   const filters = [
     ...where.filters.map((filter) => compileFilter(filter, slotOf, analyzed(table, filter))),
-    ...where.conditions.map((condition) => compileCondition(condition, slotOf, analyzed(table, condition))),
+    ...compileConditions(where.conditions, slotOf, (condition) => analyzed(table, condition)),
   ]
   return new SelectPlan(
     {

@@ -2,18 +2,22 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
-import { packCollection, unpackCollection } from "../../data/types/collections.ts"
-import { unpackTuple } from "../../data/types/tuples.ts"
+import { packCollection } from "../../data/types/collections.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../functions/function.ts"
-import type { Expression } from "./select-expression.ts"
+import type { Expression, Scope } from "./select-expression.ts"
+import { fieldIndex } from "../statements/field-index.ts"
+import { ValueParts } from "../statements/value-parts.ts"
+
+/** Smaller values are unpacked again by each selector. */
+const SHARED_FROM_BYTES = 256
 
 export function fieldExpression(operand: Expression, field: string): Expression {
   const type = operand.type
   if (type.kind !== "udt") throw new InvalidRequestError(`Invalid field selection: ${operand.name} of type ${typeName(type)} is not a user type`)
-  const index = type.fields.findIndex((candidate) => candidate.name === field)
+  const index = fieldIndex(type.fields, field)
   const found = type.fields[index]
   if (found === undefined) throw new InvalidRequestError(`${operand.name} of type ${typeName(type)} has no field ${field}`)
   return {
@@ -21,9 +25,20 @@ export function fieldExpression(operand: Expression, field: string): Expression 
     name: `${operand.name}.${field}`,
     evaluate: (scope) => {
       const value = operand.evaluate(scope)
-      return value === null ? null : (unpackTuple(asBuffer(value))[index] ?? null)
+      return value === null ? null : (partsOf(scope, type, value).parts[index] ?? null)
     },
   }
+}
+
+function partsOf({ row }: Scope, type: CqlType, value: Uint8Array): ValueParts {
+  if (value.length < SHARED_FROM_BYTES) return new ValueParts(type, asBuffer(value))
+  row.unpacked ??= new Map()
+  const known = row.unpacked.get(value.byteOffset)
+  const isSame = known?.type === type && known.value.buffer === value.buffer && known.value.length === value.length
+  if (isSame) return known.parts
+  const parts = new ValueParts(type, asBuffer(value))
+  row.unpacked.set(value.byteOffset, { type, value, parts })
+  return parts
 }
 
 /** The type of what `[...]` looks for, and what it finds. */
@@ -38,7 +53,6 @@ function keyAndResult(operand: Expression, noun: string): { key: CqlType; result
 /** `key` compiles the term for its type and gives its place in the scope. */
 export function elementExpression(operand: Expression, key: (type: CqlType) => number, text: string): Expression {
   const { key: keyType, result, stride } = keyAndResult(operand, "Element")
-  const compare = compareValues(keyType)
   const index = key(keyType)
   return {
     type: result,
@@ -47,12 +61,9 @@ export function elementExpression(operand: Expression, key: (type: CqlType) => n
       const value = operand.evaluate(scope)
       const wanted = scope.terms[index] ?? null
       if (value === null || wanted === null) return null
-      const parts = unpackCollection(asBuffer(value))
-      for (let at = 0; at < parts.length; at += stride) {
-        const part = parts[at] as Buffer
-        if (compare(part, 0, part.length, wanted, 0, wanted.length) === 0) return parts[at + stride - 1] as Buffer
-      }
-      return null
+      const unpacked = partsOf(scope, operand.type, value)
+      const at = unpacked.find("keys", wanted)
+      return at < 0 ? null : (unpacked.parts[at + stride - 1] as Buffer)
     },
   }
 }
@@ -71,7 +82,7 @@ export function sliceExpression(operand: Expression, from: (type: CqlType) => nu
       if (value === null) return null
       const lower = fromIndex === null ? null : (scope.terms[fromIndex] ?? null)
       const upper = toIndex === null ? null : (scope.terms[toIndex] ?? null)
-      const parts = unpackCollection(asBuffer(value))
+      const parts = partsOf(scope, operand.type, value).parts as readonly Buffer[]
       const kept: Buffer[] = []
       for (let at = 0; at < parts.length; at += stride) {
         const key = parts[at] as Buffer

@@ -11,6 +11,7 @@ import { asBuffer } from "../functions/function.ts"
 import type { Selectable, TypeNode } from "../language/ast-terms.ts"
 import { typeNodeText } from "../schema/types.ts"
 import type { Expression, Scope } from "./select-expression.ts"
+import { fieldIndex } from "../statements/field-index.ts"
 
 /** Compiles a part that is no literal with columns; null: it is of another type. */
 export type CompilePart = (node: Selectable, type: CqlType) => Expression | null
@@ -81,11 +82,12 @@ function fieldsLiteral(
   node: Extract<Selectable, { kind: "map" }>, type: Of<"udt">, compileAll: (parts: readonly (readonly [Selectable, CqlType])[]) => readonly Expression[] | null,
 ): Expression | null {
   const given = node.entries.map(({ key, value }) => ({ name: key.kind === "column" ? key.name : "", value }))
-  const unknown = given.find(({ name }) => !type.fields.some((field) => field.name === name))
+  const unknown = given.find(({ name }) => fieldIndex(type.fields, name) < 0)
   if (unknown !== undefined) throw new InvalidRequestError(`Unknown field '${unknown.name}' in value of user defined type ${type.name}`)
-  const parts = compileAll(given.map(({ name, value }) => [value, type.fields.find((field) => field.name === name)?.type as CqlType]))
+  const parts = compileAll(given.map(({ name, value }) => [value, type.fields[fieldIndex(type.fields, name)]?.type as CqlType]))
   if (parts === null) return null
-  const places = type.fields.map((field) => given.findLastIndex(({ name }) => name === field.name))
+  const lastPlaces = new Map(given.map(({ name }, place) => [name, place]))
+  const places = type.fields.map((field) => lastPlaces.get(field.name) ?? -1)
   const name = `{${given.map((field, index) => `${field.name}: ${parts[index]?.name}`).join(", ")}}`
   return { type, name, evaluate: (scope) => packTuple(places.map((place) => (place < 0 ? null : (parts[place] as Expression).evaluate(scope)))) }
 }

@@ -34,9 +34,12 @@ export class BindVariables {
   /** For each partition key column the index of a marker that is compared with it or inserted into it; empty when one has none. */
   partitionKeyIndexes(table: TableSchema): readonly number[] {
     const indexes: number[] = []
+    const lastByName = new Map<string, number>()
+    this.#targets.forEach((target, index) => {
+      if (target.table === table.name && target.keyspace === table.keyspace) lastByName.set(target.name, index)
+    })
     for (const column of table.partitionKey) {
-      const isTarget = (target: ColumnSpecification): boolean => target.name === column.name && target.table === table.name && target.keyspace === table.keyspace
-      const index = this.#targets.findLastIndex(isTarget)
+      const index = lastByName.get(column.name) ?? -1
       if (index < 0) return []
       indexes.push(index)
     }
@@ -61,8 +64,10 @@ export function orderValues(values: BoundValues, variables: readonly ColumnSpeci
 function orderByName(values: BoundValues, names: readonly string[], variables: readonly ColumnSpecification[]): BoundValues {
   const offsets = new Int32Array(variables.length)
   const lengths = new Int32Array(variables.length)
+  // The first of equal names counts.
+  const places = new Map(names.map((name, place) => [name, place] as const).toReversed())
   variables.forEach((variable, index) => {
-    const from = names.indexOf(variable.name)
+    const from = places.get(variable.name) ?? -1
     if (from < 0) throw new InvalidRequestError("Invalid amount of bind variables")
     offsets[index] = values.offsets[from] as number
     lengths[index] = values.lengths[from] as number

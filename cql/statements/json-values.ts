@@ -12,6 +12,7 @@ import { javaNumber } from "../functions/value-text.ts"
 import type { Constant } from "../language/ast-terms.ts"
 import { encodeConstant } from "./literals.ts"
 import { valueOfText } from "./text-values.ts"
+import { fieldIndex } from "./field-index.ts"
 
 /** Of a member of an object, in UTF-16 units: the limit of Jackson, with which Cassandra reads JSON. */
 const MAX_NAME_LENGTH = 50_000
@@ -156,7 +157,7 @@ function encodeTuple(types: readonly CqlType[], json: JsonValue, encode: Encode)
 
 function encodeUserType({ name: typeName, fields }: Extract<CqlType, { kind: "udt" }>, json: JsonValue, encode: Encode): Buffer {
   const given = foldNames(mapOf(json))
-  const unknown = [...given.keys()].find((name) => !fields.some((field) => field.name === name))
+  const unknown = [...given.keys()].find((name) => fieldIndex(fields, name) < 0)
   if (unknown !== undefined) throw new InvalidRequestError(`Unknown field '${unknown}' in value of user defined type ${typeName}`)
   return packTuple(fields.map((field) => encode(field.type, given.get(field.name) ?? null)))
 }

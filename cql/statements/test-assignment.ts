@@ -12,6 +12,7 @@ import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { termText } from "./term-text.ts"
 import type { TermContext } from "./term.ts"
 import { testType } from "./value-compatibility.ts"
+import { fieldIndex } from "./field-index.ts"
 
 export function testAssignment(term: Term, type: CqlType, context: TermContext): Assignable {
   switch (term.kind) {
@@ -155,7 +156,7 @@ function testMap(term: MapNode<Term>, type: CqlType, context: TermContext): Assi
 function testFields(fields: readonly { readonly name: string; readonly value: Term }[], type: CqlType, context: TermContext): Assignable {
   if (type.kind !== "udt") return "none"
   for (const { name, value } of fields) {
-    const field = type.fields.find((candidate) => candidate.name === name)
+    const field = type.fields[fieldIndex(type.fields, name)]
     // A field that there is not is named when the term is compiled.
     if (field !== undefined && testAssignment(value, field.type, context) === "none") return "none"
   }

@@ -2,12 +2,11 @@
 //
 // A null is a value here: `IF c = null` holds when there is none. Collections and user types that are not frozen compare as
 // whole values, and no element is the same as null.
-import { type Buffer, assert } from "../../runtime/pure.ts"
+import { type Buffer } from "../../runtime/pure.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { isCounterColumn, isCounterTable } from "../../data/counters.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { packCollection, unpackCollection } from "../../data/types/collections.ts"
-import { unpackTuple } from "../../data/types/tuples.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -19,6 +18,7 @@ import type { ExistingRow } from "./existing-rows.ts"
 import { referencesDuration } from "../schema/types.ts"
 import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoReceiver } from "../statements/term.ts"
 import { findColumn, isKeyColumn } from "./write-table.ts"
+import { fieldIndex } from "../statements/field-index.ts"
 
 type RowTest = (row: ExistingRow | null) => boolean
 
@@ -81,12 +81,20 @@ function compileCondition(condition: Condition, table: TableSchema, context: Ter
   const bind = (values: BoundValues): RowTest => {
     const valueOf = source.bind(values)
     const wanted = operands(values)
+    if (operator === "CONTAINS" || operator === "CONTAINS KEY") return containsTest(column, operator, wanted[0] ?? null)
     return (row) => {
       const value = valueOf(row)
       return wanted.some((operand) => holds(operator === "IN" ? "=" : operator, source.type, value, operand))
     }
   }
   return { column, bind }
+}
+
+function containsTest(column: ColumnSchema, operator: "CONTAINS" | "CONTAINS KEY", wanted: Buffer | null): RowTest {
+  return (row) => {
+    if (wanted === null) throw new InvalidRequestError(`Invalid comparison with null for operator "${operator}"`)
+    return (row?.parts(column)?.find(operator === "CONTAINS" ? "values" : "keys", wanted) ?? -1) >= 0
+  }
 }
 
 /** Where a condition's left side comes from. */
@@ -117,7 +125,6 @@ function elementSource(
   if (type.kind !== "list" && type.kind !== "map") throw new InvalidRequestError(`Invalid element access syntax for non-collection column ${column.name}`)
   const keyType = type.kind === "list" ? nativeType("int") : type.key
   const term = compileKey(receive(`${type.kind === "list" ? "idx" : "key"}(${column.name})`, keyType))
-  const compare = compareValues(keyType)
   const bind: Source["bind"] = (values) => {
     const key = term.value(values)
     if (key === null) throw new InvalidRequestError(`Invalid null value for ${type.kind} element access`)
@@ -125,47 +132,25 @@ function elementSource(
     if (type.kind === "list") {
       const index = key.readInt32BE(0)
       if (index < 0) throw new InvalidRequestError(`Invalid negative list index ${index}`)
-      return (row) => row?.elements(column)[index] ?? null
+      return (row) => row?.parts(column)?.parts[index] ?? null
     }
     return (row) => {
-      const parts = row?.elements(column) ?? []
-      const order = (entry: number): number => {
-        const part = parts[2 * entry] as Buffer
-        return compare(part, 0, part.length, key, 0, key.length)
-      }
-      const entries = parts.length / 2
-      // A frozen map is stored as one value, whose keys need not be sorted.
-      if (!isMultiCell(type)) {
-        for (let entry = 0; entry < entries; entry++) if (order(entry) === 0) return parts[2 * entry + 1] as Buffer
-        return null
-      }
-      let low = 0
-      for (let high = entries; low < high; ) {
-        const middle = (low + high) >>> 1
-        if (order(middle) < 0) low = middle + 1
-        else high = middle
-      }
-      return low < entries && order(low) === 0 ? (parts[2 * low + 1] as Buffer) : null
+      const map = row?.parts(column) ?? null
+      const at = map?.find("keys", key) ?? -1
+      return at < 0 ? null : (map?.parts[at + 1] ?? null)
     }
   }
   const elementType = type.kind === "list" ? type.element : type.value
   return { type: elementType, receiver: receive(`value(${column.name})`, elementType), bind }
 }
 
-function elements(value: Buffer | null): Buffer[] {
-  return value === null ? [] : unpackCollection(value)
-}
-
 function fieldSource(column: ColumnSchema, field: string, receiver: ColumnSpecification): Source {
   const { type } = column
   if (type.kind !== "udt") throw new InvalidRequestError(`Invalid field access syntax for non-UDT column ${column.name}`)
-  const index = type.fields.findIndex(({ name }) => name === field)
+  const index = fieldIndex(type.fields, field)
   const found = type.fields[index]
   if (found === undefined) throw new InvalidRequestError(`Unknown field ${field} for column ${column.name}`)
-  const bind: Source["bind"] = () => (row) => {
-    const value = row?.value(column) ?? null
-    return value === null ? null : (unpackTuple(value)[index] ?? null)
-  }
+  const bind: Source["bind"] = () => (row) => row?.parts(column)?.parts[index] ?? null
   return { type: found.type, receiver: pseudoReceiver(receiver, `${column.name}.${field}`, found.type), bind }
 }
 
@@ -214,13 +199,12 @@ function compileInValues(given: InValues, column: ColumnSchema, receiver: Column
   }
 }
 
-function holds(operator: Exclude<Operator, "IN">, type: CqlType, value: Buffer | null, operand: Buffer | null): boolean {
+function holds(operator: ComparisonOperator, type: CqlType, value: Buffer | null, operand: Buffer | null): boolean {
   if (operand === null) {
     if (operator === "=") return value === null
     if (operator === "!=") return value !== null
     throw new InvalidRequestError(`Invalid comparison with null for operator "${operator}"`)
   }
-  if (operator === "CONTAINS" || operator === "CONTAINS KEY") return contains(type, value, operand, operator === "CONTAINS KEY")
   const isOrder = operator !== "=" && operator !== "!="
   if (isOrder && isMultiCell(type) && type.kind !== "udt" && operand.readInt32BE(0) === 0) throw new InvalidRequestError(`Invalid comparison with an empty ${type.kind} for operator "${operator}"`)
   // A collection that is not frozen has no null: without elements it is empty. But it is not less than others then.
@@ -241,17 +225,4 @@ function holds(operator: Exclude<Operator, "IN">, type: CqlType, value: Buffer |
     case ">=":
       return order >= 0
   }
-}
-
-function contains(type: CqlType, value: Buffer | null, operand: Buffer, isKey: boolean): boolean {
-  assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
-  const elementType = type.kind !== "map" ? type.element : isKey ? type.key : type.value
-  const compare = compareValues(elementType)
-  const parts = elements(value)
-  const [from, step] = type.kind !== "map" ? [0, 1] : [isKey ? 0 : 1, 2]
-  for (let at = from; at < parts.length; at += step) {
-    const part = parts[at] as Buffer
-    if (compare(part, 0, part.length, operand, 0, operand.length) === 0) return true
-  }
-  return false
 }

@@ -13,11 +13,11 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { toNumber } from "../../data/timestamp.ts"
 import type { Token } from "../../data/topology.ts"
 import { tokenOf } from "../../data/token.ts"
-import { unpackCollection } from "../../data/types/collections.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import type { PriorRead } from "../plan.ts"
 import { assembleCollection, sortByPath } from "../select/select-collections.ts"
 import { ByClustering } from "./by-clustering.ts"
+import { ValueParts } from "../statements/value-parts.ts"
 
 export type ExistingCells = Pick<ExistingRow, "cells">
 
@@ -29,7 +29,7 @@ export class ExistingRow {
   readonly #nowSeconds: number
   // By column id. A statement may have thousands of operations or conditions on one large collection.
   #collections: Map<number, readonly Cell[]> | null = null
-  #elements: Map<number, readonly Buffer[]> | null = null
+  #parts: Map<number, ValueParts | null> | null = null
 
   constructor(row: Row, nowSeconds: number) {
     this.clustering = row.clustering
@@ -53,14 +53,15 @@ export class ExistingRow {
     return cells
   }
 
-  /** The serialised elements of a collection; for a map, keys and values alternate. */
-  elements(column: ColumnSchema): readonly Buffer[] {
-    const known = (this.#elements ??= new Map()).get(column.id)
+  /** The parts of a collection or user type, or null. */
+  parts(column: ColumnSchema): ValueParts | null {
+    this.#parts ??= new Map()
+    const known = this.#parts.get(column.id)
     if (known !== undefined) return known
     const value = this.value(column)
-    const elements = value === null ? [] : unpackCollection(value)
-    this.#elements.set(column.id, elements)
-    return elements
+    const parts = value === null ? null : new ValueParts(column.type, value)
+    this.#parts.set(column.id, parts)
+    return parts
   }
 
   #liveCells(column: number): Cell[] {

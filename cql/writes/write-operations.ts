@@ -20,6 +20,7 @@ import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoRecei
 import { termText } from "../statements/term-text.ts"
 import type { Operation } from "./write-operation.ts"
 import { findColumn } from "./write-table.ts"
+import { fieldIndex } from "../statements/field-index.ts"
 
 type UdtType = Extract<CqlType, { kind: "udt" }>
 
@@ -187,15 +188,15 @@ function compileSetField(column: ColumnSchema, field: string, value: Term, table
   const { type } = column
   if (type.kind !== "udt") throw new InvalidRequestError(`Invalid operation (${text}) for non-UDT column ${column.name}`)
   if (type.frozen) throw new InvalidRequestError(`Invalid operation (${text}) for frozen UDT column ${column.name}`)
-  const index = fieldIndex(column, type, field)
+  const index = fieldPosition(column, type, field)
   const fieldType = type.fields[index]?.type as CqlType
   const term = compileTerm(value, pseudoReceiver(columnReceiver(table, column), `${column.name}.${field}`, fieldType), context)
   const path = fieldPath(index)
   return { column, simple: null, apply: whenSet(term, (row, bytes) => (bytes === null ? row.remove(column.id, path) : row.put(column.id, path, bytes))) }
 }
 
-function fieldIndex(column: ColumnSchema, type: UdtType, field: string): number {
-  const index = type.fields.findIndex(({ name }) => name === field)
+function fieldPosition(column: ColumnSchema, type: UdtType, field: string): number {
+  const index = fieldIndex(type.fields, field)
   if (index < 0) throw new InvalidRequestError(`UDT column ${column.name} does not have a field named ${field}`)
   return index
 }
@@ -239,6 +240,6 @@ function compileFieldDeletion(column: ColumnSchema, field: string): Operation {
   const { type } = column
   if (type.kind !== "udt") throw new InvalidRequestError(`Invalid field deletion operation for non-UDT column ${column.name}`)
   if (type.frozen) throw new InvalidRequestError(`Frozen UDT column ${column.name} does not support field deletions`)
-  const path = fieldPath(fieldIndex(column, type, field))
+  const path = fieldPath(fieldPosition(column, type, field))
   return { column, simple: null, apply: (row) => row.remove(column.id, path) }
 }

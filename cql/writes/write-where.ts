@@ -50,7 +50,8 @@ export function compileWriteWhere(table: TableSchema, relations: readonly Relati
 }
 
 function refuseKeys(table: TableSchema, filters: readonly Restriction[], statement: string): never {
-  const missing = table.partitionKey.filter((column) => !filters.some(({ columns }) => columns.includes(column)))
+  const filtered = new Set(filters.flatMap(({ columns }) => columns))
+  const missing = table.partitionKey.filter((column) => !filtered.has(column))
   if (missing.length > 0) throw new InvalidRequestError(`Some partition key parts are missing: ${missing.map(({ name }) => name).join(", ")}`)
   throw new InvalidRequestError(`Only EQ and IN relation are supported on the partition key (unless you use the token() function) for ${statement} statements`)
 }
