@@ -44,6 +44,13 @@ test("no request fails; schema changes, conditions, repairs and moves work among
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
   await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  // The earlier release ignores the condition; once all nodes are upgraded, the view is rebuilt.
+  await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int, shipped int)")
+  await client.execute("CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL "
+    + "GROUP BY shop WITH synchronous_updates = true")
+  await client.execute("INSERT INTO ks.orders (id, shop, shipped) VALUES (1, 7, 1)")
+  await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
+  const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
 
   const failures: string[] = []
   let count = 0
@@ -57,6 +64,7 @@ test("no request fails; schema changes, conditions, repairs and moves work among
     }
   })
   for (const index of [0, 1, 2]) {
+    expect(await sent()).toBe(2)
     await nodetool(index, "drain")
     await stop(nodes[index]!)
     await start(index, LAUNCHER)
@@ -75,5 +83,6 @@ test("no request fails; schema changes, conditions, repairs and moves work among
   await Promise.all(load)
   console.log(`reported: ${2 * count} requests during a rolling upgrade from ${EARLIER}, ${failures.length} failed`)
   expect(failures).toEqual([])
+  await expect.poll(sent, PATIENT).toBe(1)
   for (const table of ["t", "by_v"]) await expect.poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, PATIENT).toBe(count)
 }, 900_000)

@@ -9,7 +9,7 @@ test("every way of reading shows the groups of the model, for a regular column a
   const { random } = session.cluster.node(1).process
   const form = (): string => FORMS[random.below(FORMS.length)] as string
   await session.run("CREATE TABLE k.sale (lot decimal, id int, price decimal, PRIMARY KEY (lot, id))")
-  const model = new Map<string, { readonly lot: number; readonly price: number }>()
+  const model = new Map<string, { readonly lot: string; readonly price: string }>()
   const write = async (count: number): Promise<void> => {
     for (let step = 0; step < count; step++) {
       const [lot, id, price] = [form(), random.below(20), form()]
@@ -17,7 +17,7 @@ test("every way of reading shows the groups of the model, for a regular column a
       const isDeleted = random.below(5) === 0
       await session.run(isDeleted ? `DELETE FROM k.sale ${where}` : `UPDATE k.sale SET price = ${price} ${where}`)
       if (isDeleted) model.delete(where)
-      else model.set(where, { lot: Number(lot), price: Number(price) })
+      else model.set(where, { lot, price })
     }
   }
   const paged = async (query: string): Promise<Values[]> => {
@@ -31,16 +31,19 @@ test("every way of reading shows the groups of the model, for a regular column a
   }
   await write(100)
   for (const column of ["lot", "price"] as const) {
-    await session.run(`CREATE MATERIALIZED VIEW k.by_${column} AS SELECT count(*) FROM k.sale GROUP BY ${column}`)
+    await session.run(`CREATE MATERIALIZED VIEW k.by_${column} AS
+      SELECT count(*), sum(${column}) AS total, max(cast(${column} AS text)) AS longest FROM k.sale GROUP BY ${column}`)
   }
   for (const column of ["lot", "price", "lot", "price"] as const) {
     await write(40)
     await session.run(`WAIT FOR VIEW k.by_${column}`)
-    const select = `SELECT ${column}, cast(${column} AS double) AS value, count FROM k.by_${column}`
+    const select = `SELECT ${column}, cast(${column} AS double) AS value, count, total, longest FROM k.by_${column}`
     const scanned = await session.rows(select)
-    const groups = Map.groupBy(model.values(), (row) => row[column])
-    expect(scanned.map(({ value, count }) => `${value} ${count}`).sort())
-      .toEqual([...groups].map(([value, rows]) => `${value} ${rows.length}`).sort())
+    const groups = Map.groupBy(model.values(), (row) => Number(row[column]))
+    const longestOf = (rows: readonly Record<typeof column, string>[]): unknown =>
+      rows.map((row) => row[column]).sort().at(-1)
+    expect(scanned.map(({ value, count, longest }) => `${value} ${count} ${longest}`).sort())
+      .toEqual([...groups].map(([value, rows]) => `${value} ${rows.length} ${longestOf(rows)}`).sort())
     expect(await paged(select)).toEqual(scanned)
     for (const written of FORMS) {
       expect(await session.rows(`${select} WHERE ${column} = ${written}`))

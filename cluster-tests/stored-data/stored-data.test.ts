@@ -12,6 +12,7 @@ import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { JOBS, operate, run } from "../simulated/members.ts"
+import { OUTDATED_ANSWERS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { MANY_PARTITIONS, storedDataOf } from "./stored-data.ts"
 
 const DAY_MS = 86_400_000
@@ -20,6 +21,12 @@ const ROWS = ["1 1 1", "1 2 2", "3 1 1", "4 1 4", "5 1 5"]
 
 /** Starts both nodes on the archive's files, `afterMs` after it was written. */
 async function open(commit: string, afterMs: number): Promise<SimulatedCluster> {
+  const cluster = install(commit, afterMs)
+  await startBoth(cluster)
+  return cluster
+}
+
+function install(commit: string, afterMs: number): SimulatedCluster {
   const { files, writtenAtMs } = storedDataOf(commit)
   const cluster = new SimulatedCluster({
     seed: 1, nodes: 2, simulation: JOBS, warned: () => undefined,
@@ -41,7 +48,6 @@ async function open(commit: string, afterMs: number): Promise<SimulatedCluster> 
     }
     cluster.simulation.kill(node)
   }
-  await startBoth(cluster)
   return cluster
 }
 
@@ -99,17 +105,50 @@ describe.each([
   })
 })
 
-describe("what only 2aff1fc writes", () => {
-  function unpack(): string {
-    const { path: directory, remove } = temporaryDirectory()
-    onTestFinished(remove)
-    for (const [path, bytes] of storedDataOf("2aff1fc").files) {
-      mkdirSync(dirname(`${directory}/${path}`), { recursive: true })
-      writeFileSync(`${directory}/${path}`, bytes)
-    }
-    return directory
+function unpack(archive = "2aff1fc"): string {
+  const { path: directory, remove } = temporaryDirectory()
+  onTestFinished(remove)
+  for (const [path, bytes] of storedDataOf(archive).files) {
+    mkdirSync(dirname(`${directory}/${path}`), { recursive: true })
+    writeFileSync(`${directory}/${path}`, bytes)
   }
+  return directory
+}
 
+describe("views that 2aff1fc derived under the earlier rules", () => {
+  test("stay as they are until the last node is upgraded, and are rebuilt then", async () => {
+    const cluster = install("2aff1fc-views", 60_000)
+    const expectAnswers = async (when: "before" | "after"): Promise<void> => {
+      for (const [query, answers] of Object.entries(OUTDATED_ANSWERS)) {
+        expect(await run(cluster, 1, query, CONSISTENCY.one), query).toEqual(answers[when])
+      }
+    }
+    await cluster.wait(cluster.startNode(1))
+    await cluster.sleep(15_000)
+    await expectAnswers("before")
+    const idsOf = (): number[] => UNAFFECTED_VIEWS.map((name) => cluster.table("ks", name).id)
+    const ids = idsOf()
+    await cluster.wait(cluster.startNode(2))
+    await cluster.sleep(15_000)
+    await expectAnswers("after")
+    expect(idsOf()).toEqual(ids)
+  })
+
+  test("are restored from its backup under the current rules", async () => {
+    const cluster = await startCluster({ nodes: 1 })
+    onTestFinished(() => cluster.stop())
+    const backup = `${unpack("2aff1fc-views")}/backup`
+    expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", backup))
+      .toMatchObject({ code: 0, error: "" })
+    const client = await cluster.client(1)
+    await client.execute("WAIT FOR VIEW ks.sent_per_shop")
+    for (const [query, { after }] of Object.entries(OUTDATED_ANSWERS)) {
+      expect((await client.execute(query)).rows.map((row) => row.values().join(" ")).sort(), query).toEqual(after)
+    }
+  })
+})
+
+describe("what only 2aff1fc writes", () => {
   test("an SSTable with filter blocks is read by range and by key", async () => {
     const cluster = await open("2aff1fc", 60_000)
     const keys = await run(cluster, 1, "SELECT k FROM thin.many")

@@ -1,10 +1,11 @@
 // Makes an archive for stored-data.test.ts with another release, which must be checked out with its dependencies:
 //
-//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic]
+//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views]
 //
 // It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
 // node 1 ends with hints and view updates for it, and with writes that are only in the commit log. `--basic` leaves
 // out what the first release lacks: change capture, backups, manifests with a base and SSTables with filter blocks.
+// `--views` writes the views of outdated-views.ts and a backup of them instead.
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -12,6 +13,7 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
 import { Client, errors, types } from "cassandra-driver"
+import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { MANY_PARTITIONS, packDirectory } from "./stored-data.ts"
 
 /** More than a manifest lists without a base. */
@@ -20,7 +22,9 @@ const MANY_TABLES = 130
 const SETTLE_MS = 12_000
 
 const [checkout = "", archive = "", flag] = process.argv.slice(2)
-if (checkout === "" || archive === "") throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic]")
+if (checkout === "" || archive === "") {
+  throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views]")
+}
 const isBasic = flag === "--basic"
 const launcher = resolve(checkout, "node/launch.mjs")
 const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
@@ -28,14 +32,9 @@ const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "data
 const nodes: ChildProcess[] = []
 try {
   for (const node of [1, 2]) await startNode(node)
-  await writeOnBoth()
-  if (!isBasic) await writeLaterFormats()
-  await kill(nodes[1] as ChildProcess)
+  await (flag === "--views" ? writeViews() : writeFormats())
   await setTimeout(SETTLE_MS)
-  if (!isBasic) await writeManyPartitions()
-  await writeOnFirst()
-  await setTimeout(SETTLE_MS)
-  await kill(nodes[0] as ChildProcess)
+  await Promise.all(nodes.map(kill))
   writeFileSync(archive, packDirectory(directory, Date.now()))
 } finally {
   await client.shutdown()
@@ -67,6 +66,20 @@ function belvedere(...words: readonly string[]): void {
 
 async function run(level: "all" | "one", ...statements: readonly string[]): Promise<void> {
   for (const statement of statements) await client.execute(statement, [], { consistency: types.consistencies[level] })
+}
+
+async function writeFormats(): Promise<void> {
+  await writeOnBoth()
+  if (!isBasic) await writeLaterFormats()
+  await kill(nodes[1] as ChildProcess)
+  await setTimeout(SETTLE_MS)
+  if (!isBasic) await writeManyPartitions()
+  await writeOnFirst()
+}
+
+async function writeViews(): Promise<void> {
+  for (const statement of [...OUTDATED_SCHEMA, ...OUTDATED_ROWS]) await run("all", statement)
+  belvedere("backup", "backup")
 }
 
 async function writeOnBoth(): Promise<void> {

@@ -16,6 +16,7 @@ import { JobShare, type ShareCheckpoint } from "./job-share.ts"
 import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
 import { type NodeReport, type ReportDeps, Survey, ownReport } from "./node-reports.ts"
 import { RefreshSchedule } from "./refresh-schedule.ts"
+import { ViewRebuilds } from "./view-rebuilds.ts"
 import { viewStatus } from "./view-status.ts"
 import { deferredError, waitForView } from "./view-wait.ts"
 
@@ -61,6 +62,7 @@ export class ViewJobs {
   /** By view: how many of its files were left aside, and the write mark of the first refresh that began after that. */
   readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
   readonly #schedule: RefreshSchedule
+  readonly #rebuilds: ViewRebuilds
   #unsubscribe: Unsubscribe | null = null
 
   /** Registers its answers: before the router starts. */
@@ -75,6 +77,7 @@ export class ViewJobs {
       return lines.filter(({ length }, index) => (bytes += length) <= FINDINGS_BYTES_AT_ONCE || index === 0)
     })
     this.#written = new Survey(deps, QUESTION.written, (question) => this.#writtenSince(question))
+    this.#rebuilds = new ViewRebuilds(deps)
     this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
   }
 
@@ -87,6 +90,7 @@ export class ViewJobs {
   stop(): void {
     this.#unsubscribe?.()
     this.#schedule.stop()
+    this.#rebuilds.stop()
     for (const share of this.#shares.values()) share.stop()
   }
 
@@ -133,6 +137,9 @@ export class ViewJobs {
       throw new InvalidRequestError(`The view lacks rows until job ${id} has ended: pause it instead`)
     }
     const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
+    if (job.kind === "build" && view?.copy !== undefined) {
+      throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
+    }
     if (job.kind === "build" && (view?.join ?? view?.partOf) !== undefined) {
       throw new InvalidRequestError("A view with JOIN cannot be deferred: pause its build, or drop the view")
     }
@@ -166,6 +173,12 @@ export class ViewJobs {
 
   /** See view-wait.ts. */
   waitFor(view: TableSchema, timeoutMs: number): Promise<void> {
+    if (this.#rebuilds.isRebuilding(view)) {
+      const { clock } = this.#deps
+      const deadlineMs = clock.monotonicMs() + timeoutMs
+      const rebuilt = this.#rebuilds.rebuilt(view, deadlineMs)
+      return rebuilt.then((successor) => this.waitFor(successor, deadlineMs - clock.monotonicMs()))
+    }
     return waitForView(this.#deps, () => this.#reports.ask(null), view, timeoutMs)
   }
 
@@ -200,6 +213,7 @@ export class ViewJobs {
     // At a start the metadata may be older than the checkpoints: a job that it lacks may be still to come.
     this.#checkpoints.keepOnly((id) => states.get(id) === "running" || Number(id.split("-")[1]) > snapshot.epoch)
     this.#schedule.follow(snapshot)
+    this.#rebuilds.follow(snapshot)
   }
 
   /** Asks all nodes where the base table was written since the last refresh began. What is written from now on is the next one's. */
