@@ -17,6 +17,8 @@ export interface ViewReport extends ViewBacklog {
   readonly mismatches: Readonly<Record<Mismatch, number>>
   /** Entries that wait to be replaced. */
   readonly held: number
+  /** Rows that were left out here because an expression failed. Absent in the reports of older nodes. */
+  readonly failedRows?: number
   /** Of a view that is not immediate: a file of it was left aside here since the last refresh began. */
   readonly hasLostFiles?: boolean
 }
@@ -47,7 +49,8 @@ export function ownReport(
   const reports = allViews(metadata.current()).map((view): [TableId, ViewReport] => {
     const { endedAtMicros, held } = scrubber.status(view)
     const found = { held, mismatches: scrubber.walk.foundIn(view.id), hasLostFiles: hasLostFiles(view.id) }
-    return [view.id, { ...backlogOf(view), ...found, scrubbedAtMicros: endedAtMicros }]
+    const failedRows = views.failedRows.of(view.id)
+    return [view.id, { ...backlogOf(view), ...found, failedRows, scrubbedAtMicros: endedAtMicros }]
   })
   return {
     incarnation, lastVersion: views.lastVersion, views: Object.fromEntries(reports),

@@ -10,9 +10,9 @@ import { FLAG, decodeRow, itemFlags } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
-import { keysToNotify } from "../../data/view-entry.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
+import type { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 
 export interface Debtor {
@@ -29,6 +29,7 @@ export class BuildSink implements RowSink {
   readonly #base: TableSchema
   readonly #view: TableSchema
   readonly #debtor: Debtor
+  readonly #failedRows: FailedRows
   /** Null: its rows go by objects. Those of compact tables may lack clustering values. */
   readonly #flat: FlatView | null
   readonly #row = new FlatRow()
@@ -42,7 +43,8 @@ export class BuildSink implements RowSink {
   /** Whether a row of this partition says all that its entry must: no deletion lies over it, no column was dropped. */
   #isPlain = false
 
-  constructor(base: TableSchema, view: TableSchema, debtor: Debtor) {
+  constructor(base: TableSchema, view: TableSchema, debtor: Debtor, failedRows: FailedRows) {
+    this.#failedRows = failedRows
     this.#base = base
     this.#view = view
     this.#debtor = debtor
@@ -91,7 +93,7 @@ export class BuildSink implements RowSink {
     const row = decodeRow(new ByteReader(bytes, from))
     const state = { row, key: this.#key, token: this.token as Token }
     const place = { base: this.#base.id, view: this.#view.id, key: this.#key, clustering: row.clustering }
-    for (const viewKey of keysToNotify(this.#base, this.#view, null, state, state)) {
+    for (const viewKey of this.#failedRows.keysToNotify(this.#base, this.#view, null, state, state)) {
       const token = tokenOf(viewPartitionKey(this.#view, viewKey))
       encodeObligation({ ...place, viewKey, token, selfWritten: false, incarnation: 0, counter: 0 }, this.#out)
       this.#handOver(null)

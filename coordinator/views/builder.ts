@@ -27,6 +27,7 @@ import type { Pace } from "../requests/backlog-pace.ts"
 import { allReplicasTell } from "./base-replicas.ts"
 import type { BuildAgreement } from "./build-agreement.ts"
 import { CHECKPOINT_MS, type CheckpointFile, Checkpoints } from "./checkpoints.ts"
+import type { FailedRows } from "./failed-rows.ts"
 import { JobPace, type JobProgress } from "./job-pace.ts"
 import { OpenWork } from "./open-work.ts"
 import type { Outbox } from "./outbox.ts"
@@ -44,6 +45,7 @@ export interface ViewBuilderOptions {
   readonly metadata: ClusterMetadata
   readonly outbox: Outbox
   readonly shipments: Shipments
+  readonly failedRows: FailedRows
   readonly agreement: BuildAgreement
   readonly clock: Clock
   readonly file: CheckpointFile

@@ -8,11 +8,11 @@ import type { Derive, DerivedWriter, FlatDerive, ObligationWriter, RowView } fro
 import { MutationWriter } from "../../data/mutation.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"
-import { keysToNotify } from "../../data/view-entry.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { allReplicasTell, isTeller } from "./base-replicas.ts"
 import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
+import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 import { PartialEntries } from "./partial-entries.ts"
 
@@ -34,8 +34,9 @@ export class ObligationCounter {
 /** `partials` gets the entries of writes that only add to a large row, for the outbox. */
 export function createDerive(
   self: number, current: () => Snapshot, counter: ObligationCounter, partials = new PartialEntries(),
+  failedRows = new FailedRows(),
 ): Derive {
-  const plain = new PlainDerivation(self, current, counter, partials)
+  const plain = new PlainDerivation(self, current, counter, partials, failedRows)
   const derive = (base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void => plain.derive(base, existing, incoming, merged, out)
   return Object.assign(derive, { flat: new FlatDerivation(self, current, counter) })
 }
@@ -45,11 +46,15 @@ class PlainDerivation {
   readonly #self: number
   readonly #current: () => Snapshot
   readonly #counter: ObligationCounter
+  readonly #failedRows: FailedRows
   readonly #writer = new MutationWriter(1024)
   readonly #bytes = new ByteWriter(256)
   readonly #partials: PartialEntries
 
-  constructor(self: number, current: () => Snapshot, counter: ObligationCounter, partials: PartialEntries) {
+  constructor(
+    self: number, current: () => Snapshot, counter: ObligationCounter, partials: PartialEntries, failedRows: FailedRows,
+  ) {
+    this.#failedRows = failedRows
     this.#partials = partials
     this.#self = self
     this.#current = current
@@ -60,7 +65,8 @@ class PlainDerivation {
     const snapshot = this.#current()
     if (!allReplicasTell(snapshot, base.keyspace) && !isTeller(this.#self, snapshot, base.keyspace, merged.token)) return
     for (const view of base.immediateViews) {
-      for (const viewKey of keysToNotify(base, view, existing, incoming, merged)) this.#notify(base, view, merged, viewKey, out)
+      const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
+      for (const viewKey of viewKeys) this.#notify(base, view, merged, viewKey, out)
     }
   }
 

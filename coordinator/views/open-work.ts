@@ -5,12 +5,14 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { BuildSink, type Debtor } from "./build-sink.ts"
+import type { FailedRows } from "./failed-rows.ts"
 import type { Outbox } from "./outbox.ts"
 import type { Shipment, Shipments } from "./shipments.ts"
 
 export interface OpenWorkOptions {
   readonly metadata: Pick<ClusterMetadata, "current">
   readonly outbox: Outbox
+  readonly failedRows: FailedRows
   /** Null: everything goes through the outbox, where it counts as backlog. */
   readonly shipments: Shipments | null
   /** Of the obligations and shipped entries that are open. The outbox bounds the entries that it builds itself. */
@@ -36,7 +38,7 @@ export class OpenWork implements Debtor {
     this.#base = schema.tableById(base.id) ?? base
     this.#view = schema.tableById(view.id) ?? view
     this.#options = options
-    this.sink = new BuildSink(this.#base, this.#view, this)
+    this.sink = new BuildSink(this.#base, this.#view, this, options.failedRows)
   }
 
   takesEntry(): boolean {

@@ -15,13 +15,14 @@ import { encodeClustering } from "../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { MAX_TOKEN, commonRange, compareTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { isWitnessed, keysToNotify } from "../../data/view-entry.ts"
+import { isWitnessed } from "../../data/view-entry.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ReadPosition } from "../reads/read-position.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
 import type { EntryLocator } from "./entry-locator.ts"
 import { viewPartitionKey } from "./entry-mutation.ts"
 import { type EntryPlace, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
+import type { FailedRows } from "./failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
 import { type FoundEntry, type ScrubWalk, type WalkOrder, filterAtOnce, projectedAt } from "./scrub-walk.ts"
 
@@ -32,6 +33,7 @@ export interface RowRefreshOptions {
   readonly rows: AgreedRows
   readonly locator: EntryLocator
   readonly walk: ScrubWalk
+  readonly failedRows: FailedRows
   readonly windowBytes: number
 }
 
@@ -180,7 +182,7 @@ export class RefreshRound {
   #entriesOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
     const view = this.#view
     if (row === null) return located.map((viewKey) => nothingAt(view, viewKey))
-    const viewKeys = [...keysToNotify(this.#base, view, null, row, row), ...located]
+    const viewKeys = [...this.#options.failedRows.keysToNotify(this.#base, view, null, row, row), ...located]
     const byName = new Map(viewKeys.map((viewKey) => [encodeClustering(viewKey).toString("latin1"), viewKey]))
     return [...byName.values()].map((viewKey) => projectedAt(this.#base, view, row, viewKey))
   }

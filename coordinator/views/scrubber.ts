@@ -69,7 +69,7 @@ export interface ScrubberOptions {
   readonly store: () => LocalStore
   readonly read: ReadAnywhere
   readonly file: ScrubFile
-  readonly views: Pick<ViewManager, "dirty" | "refuseBuiltUntil">
+  readonly views: Pick<ViewManager, "dirty" | "failedRows" | "refuseBuiltUntil">
   /** Whether this node owes any view anything. */
   readonly owes: () => boolean
   /** Of scrubs of dirty ranges. */
@@ -112,7 +112,10 @@ export class Scrubber {
       sleep: (ms) => clock.sleep(ms),
     })
     const locator = new EntryLocator({ ...options, messages, stepEntries: sizes.refreshStepEntries })
-    this.refresh = new RowRefresh({ rows, locator, walk: this.walk, windowBytes: sizes.refreshWindowBytes })
+    this.refresh = new RowRefresh({
+      rows, locator, walk: this.walk, windowBytes: sizes.refreshWindowBytes,
+      failedRows: options.views.failedRows,
+    })
     this.dirty = new DirtyScrubs({
       ...options, messages, entries: this.entries, walk: this.walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
     })

@@ -3,6 +3,7 @@ import { rowBytes } from "../../data/row-format.ts"
 import { makeView } from "../../data/testdata/view-tables.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
+import { FailedRows } from "./failed-rows.ts"
 import { OpenWork } from "./open-work.ts"
 import { type BatchHeader, RESEND_AFTER_MS } from "./outbox-batch.ts"
 import { Shipments } from "./shipments.ts"
@@ -15,7 +16,9 @@ class Build extends Setting {
     self: 1, store: () => this.store, current: this.current, clock: this.clock, delivery: this,
     liveness: { isAlive: (node) => this.alive.has(node) }, nextNumber: (target) => this.outbox.nextNumber(target),
   })
-  readonly work = new OpenWork(this.metadata.base, this.metadata.view, { metadata: this, outbox: this.outbox, shipments: this.shipments })
+  readonly work = new OpenWork(this.metadata.base, this.metadata.view, {
+    metadata: this, outbox: this.outbox, shipments: this.shipments, failedRows: new FailedRows(),
+  })
   readonly messages = new Set<string>()
   isDone = false
 

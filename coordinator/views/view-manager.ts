@@ -21,6 +21,7 @@ import { ViewBuilder } from "./builder.ts"
 import { ViewMessenger } from "./delivery.ts"
 import { ObligationCounter, createDerive } from "./derive.ts"
 import { type DirtyFile, DirtyRanges } from "./dirty-ranges.ts"
+import { FailedRows } from "./failed-rows.ts"
 import { MAX_OPEN, Outbox, loadOf } from "./outbox.ts"
 import { PartialEntries } from "./partial-entries.ts"
 import { NO_BACKLOG, type ViewBacklog, backlogByView } from "./backlog.ts"
@@ -59,6 +60,7 @@ export class ViewManager {
   readonly derive: Derive
   readonly dirty: DirtyRanges
   readonly gaps: KnownGaps
+  readonly failedRows = new FailedRows()
   readonly synchronous: SynchronousViews
   readonly #outbox: Outbox
   readonly #messenger: ViewMessenger
@@ -81,7 +83,8 @@ export class ViewManager {
     this.#maxOpen = options.maxOpen ?? MAX_OPEN
     const { sizes = DEFAULT_SIZES } = options
     const partials = new PartialEntries()
-    this.derive = createDerive(self, current, new ObligationCounter(options.incarnation), partials)
+    const counter = new ObligationCounter(options.incarnation)
+    this.derive = createDerive(self, current, counter, partials, this.failedRows)
     const messenger = new ViewMessenger({
       incarnation: options.incarnation, router, store, metadata, clock, voided, waiting: options.waiting, log, reportBug: options.reportBug,
       answered: (target, batch, refused) => {
@@ -102,6 +105,7 @@ export class ViewManager {
     this.#builder = new ViewBuilder({
       self, store, metadata, outbox: this.#outbox, shipments, agreement, clock, log, file: options.buildFile,
       maxOpenBytes: sizes.viewBuildBytes,
+      failedRows: this.failedRows,
     })
     this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, () => (store().untoldDeletions?.() ?? 0) > 0)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })

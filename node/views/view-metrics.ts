@@ -25,6 +25,11 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
     ofEach("last_scrub_timestamp_seconds", "End of this node's last whole background scrub; 0: none.", (report) => report.scrubbedAtMicros / 1e6),
     ofEach("last_refresh_timestamp_seconds", "Start of the last finished refresh; 0: none.", (_, view) => refreshedAt(snapshot, view) ?? 0),
     family("mismatches_total", "Wrong entries that scrubs and repairs have found on this node.", mismatches),
+    ofEach(
+      "expression_failures_total",
+      "Rows that this node left out of the view because an expression of its key or WHERE failed.",
+      ({ failedRows = 0 }) => failedRows,
+    ),
     family("job_progress_ratio", "Of this node's share of a job.", running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction }))),
     family("pressure_ratio", "Highest backlog of any node, over max_pending_view_updates.", [{ labels: {}, value: viewPressure.level }]),
     family("throttled_writes_total", "Writes that were answered late because views were behind.", [{ labels: {}, value: viewPressure.throttled }]),
