@@ -46,6 +46,20 @@ test("appends to a large set neither read nor send the set", async () => {
   for (const node of [1, 2, 3]) expect(await session.rows("SELECT b, s FROM k.v", ONE, node)).toEqual(rows)
 })
 
+test("appends to a large set do not read its entry in a view with aggregates", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  await session.run("CREATE TABLE k.u (p int, c int, b int, s set<int>, PRIMARY KEY (p, c))")
+  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT count(*) AS n, sum(b) AS total FROM k.u GROUP BY p")
+  for (let c = 0; c < 100; c++) await session.run(`INSERT INTO k.u (p, c, b) VALUES (1, ${c}, 1)`)
+  await session.run(`UPDATE k.u SET s = {${Array.from({ length: 2000 }, (_, n) => n).join()}} WHERE p = 1 AND c = 1`)
+  const group = (): Promise<unknown> => session.rows("SELECT n, total FROM k.v WHERE p = 1")
+  expect(await group()).toEqual([{ n: 100, total: 100 }])
+  const reads = vi.spyOn(TableStore.prototype, "addSources")
+  for (let n = 1; n <= 50; n++) await session.run(`UPDATE k.u SET s = s + {${-n}}, b = ${n} WHERE p = 1 AND c = 1`)
+  expect(reads.mock.calls.length).toBeLessThan(5)
+  expect(await group()).toEqual([{ n: 100, total: 149 }])
+})
+
 test("an old append stays hidden by a tombstone that only the view has purged", async () => {
   const sizes = { ...DEFAULT_SIZES, largeRowBytes: 1 }
   const session = await ViewSession.start(0, { nodes: 1, sizes }, 1)

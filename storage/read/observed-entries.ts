@@ -4,6 +4,7 @@ import { ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
+import { tokenOf } from "../../data/token.ts"
 import type { Token } from "../../data/topology.ts"
 import type { EntryChange, EntryObserver, EntryStore } from "../../data/view-groups.ts"
 import { DiskError } from "../../runtime/disk.ts"
@@ -17,6 +18,11 @@ import type { MissingBlock } from "../sstable/sstable.ts"
 import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { Observation, TableStore } from "../tables/table-store.ts"
+
+/** An entry of this size is not read for a write that is much smaller. The next read of its group counts it again. */
+const LARGE_ENTRY_BYTES = 16 << 10
+const SMALL_WRITE_BYTES = 2 << 10
+const MAX_LARGE_ENTRIES = 4096
 
 export class ObservedEntries implements EntryStore {
   readonly #pace: StoreState["pace"]
@@ -55,6 +61,8 @@ class ObservedTable implements Observation {
   readonly #merge = new PartitionMerge()
   readonly #before = new ByteWriter()
   readonly #after = new ByteWriter()
+  /** Hashes of the keys of entries that were large when they were last read. A collision costs a recount. */
+  readonly #large = new Set<number>()
 
   constructor(table: TableStore, observer: EntryObserver, pace: StoreState["pace"]) {
     this.#table = table
@@ -79,7 +87,13 @@ class ObservedTable implements Observation {
     const clustering = clusteringOf(bytes, item)
     const token = { high: readInt32(bytes, mutation + MUTATION_TOKEN_AT), low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4) }
     const slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
-    const before = this.#entry(token, key, slices, this.#before)
+    const isSmallWrite = itemSize(bytes, item) < SMALL_WRITE_BYTES
+    const isSkipped = isSmallWrite && this.#large.size > 0 && this.#large.has(hashOf(token, clustering))
+    const before = isSkipped ? undefined : this.#entry(token, key, slices, this.#before)
+    if (before !== undefined && before !== null && itemSize(before, 0) >= LARGE_ENTRY_BYTES) {
+      if (this.#large.size >= MAX_LARGE_ENTRIES) this.#large.clear()
+      this.#large.add(hashOf(token, clustering))
+    }
     putUpdate(active, bytes, mutation, update, part)
     if (before === undefined) return change.unknown()
     const isAlone = before === null || replacesEntry(schema, bytes, item, before, 0)
@@ -128,6 +142,10 @@ function begin(merge: PartitionMerge, table: TableStore, token: Token, key: Buff
   merge.open(table.schema)
   table.addSources(merge, token.high, token.low, key, slices)
   merge.begin(slices, false, table.tombstones)
+}
+
+function hashOf(partition: Token, clustering: Buffer): number {
+  return partition.low ^ tokenOf(clustering).low
 }
 
 /** A buffer that begins with the item. */
