@@ -109,7 +109,7 @@ export class ViewManager {
     })
     this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, () => (store().untoldDeletions?.() ?? 0) > 0)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
-    this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log })
+    this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log, sizes })
   }
 
   /** View entries this node still owes others; a deletion of very many rows counts as one until all of them are known. */
