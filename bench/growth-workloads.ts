@@ -120,7 +120,7 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
   },
   {
     name: "the index sweep over a set of N elements",
-    size: 200,
+    size: 2000,
     async prepare({ cluster, query }, size) {
       await query(SET_TABLE)
       await query("CREATE INDEX ON ks.t (s)")

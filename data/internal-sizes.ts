@@ -24,6 +24,7 @@ export const DEFAULT_SIZES = {
   selectCommandRows: 10_000,
   /** Rows of one side of a join that are read with one command. */
   joinCommandRows: 1000,
+  joinCommandBytes: 4 << 20,
   /** Rows of an aggregate view that are read before the replicas are asked for a whole group. */
   groupFirstRows: 16,
   /**
@@ -46,6 +47,8 @@ export const DEFAULT_SIZES = {
   indexConcurrentReads: 32,
   /** What each of those may buffer. Larger answers are streamed one at a time. */
   indexLookupBytes: 256 << 10,
+  /** Rows that a search for the nearest vectors keeps until it knows that they are enough. Others are read twice. */
+  nearestKeptBytes: 8 << 20,
   /** Index entries that a sweep collects before it reads their rows, each row once. */
   indexSweepBytes: 32 << 20,
 
@@ -61,6 +64,7 @@ export const DEFAULT_SIZES = {
   hintFileBytes: 4 << 20,
   /** Batches that are read from the batch log with one command. */
   batchLogPage: 100,
+  batchLogPageBytes: 4 << 20,
 
   /** View entries in one message: what one turn of the receiver's event loop takes. */
   viewBatchEntries: 1000,

@@ -23,6 +23,8 @@ export const SASI_ANALYZERS = {
 const MAX_WORD_LENGTH = 255
 /** To stem a word takes 30 us, and most words of a text are common ones. */
 const MAX_KNOWN_STEMS = 10_000
+/** Stems of longer words are not remembered. */
+const MAX_KNOWN_WORD_LENGTH = 64
 /** Languages whose words are stemmed, by ISO 639-1. */
 const STEMMERS: Readonly<Record<string, string>> = {
   da: "danish", de: "german", en: "english", es: "spanish", fr: "french", hu: "hungarian", it: "italian", nl: "dutch", no: "norwegian",
@@ -83,13 +85,16 @@ function foldCase(lower: string | undefined, upper: string | undefined): (text: 
 function stemmerOf(language: string): (word: string) => string {
   const stem = snowballStemmer(STEMMERS[language] as string)
   const stems = new Map<string, string>()
-  return (word) => {
-    const known = stems.get(word)
+  return (given) => {
+    const known = stems.get(given)
     if (known !== undefined) return known
+    const isKept = given.length <= MAX_KNOWN_WORD_LENGTH
+    // A copy: V8 keeps a whole text alive for as long as a slice of it.
+    const word = isKept ? given.split("").join("") : given
     // Newer releases of the Russian stemmer do this themselves.
     const found = stem(language === "ru" ? word.replaceAll("ё", "е") : word)
     if (stems.size >= MAX_KNOWN_STEMS) stems.clear()
-    stems.set(word, found)
+    if (isKept) stems.set(word, found)
     return found
   }
 }

@@ -24,6 +24,7 @@ import type { TableFiles } from "./tables/table-files.ts"
 import type { TableStore } from "./tables/table-store.ts"
 
 import type {} from "./jobs/verify.ts"
+import { TurnBudget } from "../runtime/turn-budget.ts"
 
 /** Rows that are applied before others get their turn. */
 const ROWS_PER_TURN = 200
@@ -214,16 +215,13 @@ export class StoreOperations implements FileDigests {
     if (schema.kind === "view") throw new SnapshotError(`${schema.keyspace}.${schema.name} is a view: what its base table gets back comes to it by itself`)
     checkColumns(info.table, schema.descriptor)
     let rows = 0
-    let sinceTurn = 0
+    const budget = new TurnBudget(this.#state.clock, ROWS_PER_TURN)
     // As large as those of clients may be.
     const limitBytes = this.#state.options.commitlogSegmentBytes / 2
     for (const { mutation, items } of mutationsOf(this.#state.disk, this.#snapshots.folder(name, from), info, schema, limitBytes)) {
       await apply(mutation)
       rows += items
-      sinceTurn += items
-      if (sinceTurn < ROWS_PER_TURN) continue
-      sinceTurn = 0
-      await this.#state.clock.sleep(0)
+      await budget.spend(items, mutation.length)
     }
     return { rows }
   }

@@ -1,8 +1,10 @@
 // Logged batches that their coordinator did not finish, with replicas down and with wrong clocks.
 import { expect, test, vi } from "vitest"
+import { BatchSink } from "../../coordinator/batchlog/batch-rows.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { JOBS, run } from "./members.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const DAY_MICROS = 86_400e6
 const KEYS = Array.from({ length: 10 }, (_, k) => k)
@@ -107,4 +109,21 @@ test("a batch that loses a replica once it is logged is answered with a timeout,
   expect(await cluster.wait(answer)).toMatchObject({ code: 0x1100, writeType: "BATCH", required: 3 })
   await cluster.sleep(30_000)
   expect(await count(cluster, 2, "ks.t")).toBe(KEYS.length)
+})
+
+test("the batch log is replayed in pages that are bounded in bytes", async () => {
+  const sizes = { ...DEFAULT_SIZES, batchLogPageBytes: 1 }
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, sizes })
+  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {${simple(2)}}`)
+  await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY)")
+  cluster.simulation.hub.cutOneWay(1, 3)
+  const batches = [1, 2, 3].map(() => cluster.client(1).query(BATCH, { consistency: CONSISTENCY.one }))
+  await cluster.wait(Promise.allSettled(batches))
+  cluster.heal()
+  expect(await count(cluster, 2, "system.batches")).toBe(3)
+  const read = vi.spyOn(cluster.node(2).store, "read")
+  await cluster.sleep(30_000)
+  const pages = read.mock.calls.flatMap(([, sink]) => (sink instanceof BatchSink ? [sink.batches.length] : []))
+  expect(pages.filter((length) => length > 0)).toEqual([1, 1, 1])
+  expect([await count(cluster, 2, "ks.t"), await count(cluster, 2, "system.batches")]).toEqual([KEYS.length, 0])
 })

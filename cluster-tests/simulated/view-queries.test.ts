@@ -1,7 +1,7 @@
 // Law L2 for computed columns, views on views and joins: after a random history with faults a view equals its own query.
 //
 // The model's rows are then written to an ordinary table with the view's key, and both must answer random reads alike.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster.ts"
@@ -13,6 +13,7 @@ import { forSeeds } from "./seeds.ts"
 import { delivered, intRows, sorted } from "./view-answers.ts"
 import { runNemesis } from "./view-nemesis.ts"
 import { NOTHING_FOUND, ViewSession, scrub } from "./view-session.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const FILE = "cluster-tests/simulated/view-queries.test.ts"
 const RUN_MS = 4000
@@ -56,6 +57,18 @@ test("a side of a join may have more rows in a partition than one read brings", 
     await session.run(`WAIT FOR VIEW k.${left}`)
     expect(await session.one(`SELECT count(*), sum(p + q) AS sum FROM k.${left}`)).toEqual({ count: 2002, sum: 1001 * 1001 })
   }
+})
+
+test("a side of a join is read in pages that are bounded in bytes", async () => {
+  const session = await ViewSession.start(0, { nodes: 1, sizes: { ...DEFAULT_SIZES, joinCommandBytes: 1 } }, 1)
+  for (let p = 0; p < 5; p++) await session.run(`INSERT INTO k.t (p, a, b) VALUES (${p}, 0, 0)`)
+  const join = "k.t x JOIN k.t y ON x.a = y.b PRIMARY KEY (x.a, x.p, q)"
+  await session.run(`CREATE MATERIALIZED VIEW k.pairs AS SELECT y.p AS q FROM ${join}`)
+  await session.run("WAIT FOR VIEW k.pairs")
+  const read = vi.spyOn(session.cluster.node(1).store, "read")
+  expect(await session.one("SELECT count(*), sum(p + q) AS sum FROM k.pairs")).toEqual({ count: 25, sum: 100 })
+  // Every row is larger than a page, so each takes a read of its own.
+  expect(read.mock.calls.length).toBeGreaterThanOrEqual(25)
 })
 
 test("waiting, status and repair cover the hidden side of a join, and computed keys", async () => {

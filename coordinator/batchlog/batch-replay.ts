@@ -97,22 +97,22 @@ export class BatchReplay {
   }
 
   async *#allPages(table: TableSchema): AsyncGenerator<BatchSink> {
-    const { batchLogPage } = this.#deps.sizes
+    const { batchLogPage, batchLogPageBytes } = this.#deps.sizes
     let after: ReadCommand["after"] = null
     do {
-      const page: BatchSink = new BatchSink(table, (id) => this.#kept.seen(id))
+      const page: BatchSink = new BatchSink(table, (id) => this.#kept.seen(id), batchLogPageBytes)
       await this.#deps.store.read(batchesCommand(table, batchLogPage, after), page)
       yield page
-      after = page.count < batchLogPage ? null : page.last
+      after = page.count < batchLogPage && !page.isFull ? null : page.last
     } while (after !== null && !this.#stopped)
   }
 
   async *#pagesOf(table: TableSchema, ids: readonly Buffer[]): AsyncGenerator<BatchSink> {
-    const { batchLogPage } = this.#deps.sizes
-    for (let from = 0; from < ids.length && !this.#stopped; from += batchLogPage) {
-      const page = new BatchSink(table, (id) => this.#kept.seen(id))
-      for (const id of ids.slice(from, from + batchLogPage)) {
-        await this.#deps.store.read(batchCommand(table, id), page)
+    const { batchLogPage, batchLogPageBytes } = this.#deps.sizes
+    for (let next = 0; next < ids.length && !this.#stopped; ) {
+      const page = new BatchSink(table, (id) => this.#kept.seen(id), batchLogPageBytes)
+      for (const end = Math.min(ids.length, next + batchLogPage); next < end && !page.isFull; next++) {
+        await this.#deps.store.read(batchCommand(table, ids[next] as Buffer), page)
       }
       yield page
     }

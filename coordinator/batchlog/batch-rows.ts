@@ -81,16 +81,22 @@ export class BatchSink implements RowSink {
   /** Live rows, which the limit counts, and where the last one stands. */
   count = 0
   last: ReadCommand["after"] = null
+  #bytesLeft: number
   readonly #mutations: number
   readonly #version: number
   readonly #seen: (id: Buffer) => void
   #id = Buffer.alloc(0)
 
-  /** `seen` hears of each batch as it is read. */
-  constructor(table: TableSchema, seen: (id: Buffer) => void) {
+  /** `seen` hears of each batch as it is read. The read stops after the batch that reaches `maxBytes`. */
+  constructor(table: TableSchema, seen: (id: Buffer) => void, maxBytes = Infinity) {
+    this.#bytesLeft = maxBytes
     this.#seen = seen
     this.#mutations = columnId(table, "mutations")
     this.#version = columnId(table, "version")
+  }
+
+  get isFull(): boolean {
+    return this.#bytesLeft <= 0
   }
 
   partition(token: Token, key: Uint8Array): void {
@@ -107,6 +113,7 @@ export class BatchSink implements RowSink {
     if (version === undefined) return true
     this.batches.push({ id: this.#id, epoch: version.readInt32BE(0), mutations: values(this.#mutations) })
     this.#seen(this.#id)
-    return true
+    this.#bytesLeft -= to - from
+    return !this.isFull
   }
 }

@@ -165,18 +165,19 @@ export class IndexSweeper {
     const form = table.keyForms.clustering
     const clusterings = entries.map(({ row }) => (form === null ? row.clustering : formedEntry(row.clustering, form)))
     const isMade = new Uint8Array(entries.length)
+    let at = -1
     for (const stored of await this.#rowsOf(table, entries[0] as StoredRow)) {
       await this.#spend(sweep, stored.bytes >>> ROW_BYTES_SHIFT)
       for (const made of entriesOf(table, index, stored)) {
         for (const { row } of made) {
-          const at = indexOf(clusterings, row.clustering, index.table)
+          at = indexOf(clusterings, row.clustering, index.table, at + 1)
           if (at >= 0) isMade[at] = 1
         }
         await this.#spend(sweep, made.length)
       }
     }
     await this.#spend(sweep, WORK_PER_READ)
-    return entries.filter((_, at) => isMade[at] === 0)
+    return entries.filter((_, place) => isMade[place] === 0)
   }
 
   async #spend(sweep: Sweep, work: number): Promise<void> {
@@ -226,12 +227,15 @@ function collect(sweep: Sweep, entry: StoredRow): void {
   sweep.collectedBytes += ENTRY_OVERHEAD_BYTES + entry.bytes + name.length
 }
 
-/** A binary search by value, since values that are equal may have other bytes: 1.5 and 1.50. -1: not found. */
-function indexOf(sorted: readonly Uint8Array[], wanted: Uint8Array, { compareClustering }: TableSchema): number {
-  for (let low = 0, high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1
+/**
+ * A binary search by value, since values that are equal may have other bytes: 1.5 and 1.50. It looks at `guess` first,
+ * because the elements of a set come in order. -1: not found.
+ */
+function indexOf(sorted: readonly Uint8Array[], wanted: Uint8Array, table: TableSchema, guess: number): number {
+  let middle = Math.min(guess, sorted.length - 1)
+  for (let low = 0, high = sorted.length; low < high; middle = (low + high) >>> 1) {
     const one = sorted[middle] as Uint8Array
-    const order = compareClustering(one, 0, one.length, wanted, 0, wanted.length)
+    const order = table.compareClustering(one, 0, one.length, wanted, 0, wanted.length)
     if (order === 0) return middle
     if (order < 0) low = middle + 1
     else high = middle

@@ -6,7 +6,6 @@
 // 3. Are there as many as wanted, the answer is exact. Otherwise more are asked for, and in the end the table is read.
 import type { Consistency } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
-import { pushAll } from "../../data/arrays.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -23,13 +22,13 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { EntrySearchDeps } from "./entry-search.ts"
 import { GroupSink } from "./group-sink.ts"
 import { searchReplicas } from "./nearest-search.ts"
+import { TurnBudget } from "../../runtime/turn-budget.ts"
 
 /** More than wanted are asked for, since some may be out of date. */
 const SPARE = 16
 const FACTOR = 8
 /** Rows that are read one by one at most. */
 const MOST_ROWS = 4000
-const ROWS_AT_ONCE = 32
 
 export class NearestReads {
   readonly #parts: EntrySearchDeps
@@ -45,13 +44,18 @@ export class NearestReads {
     validateForRead(consistency)
     const { tracing } = this.#parts.deps.router
     const { trace } = tracing
-    this.#find(command, nearest, consistency).then((rows) => {
+    this.#find(command, nearest, consistency).then(async (rows) => {
       if (rows === null) {
         tracing.run(trace, () => this.#reads.read(command, consistency, sink, completion))
         return
       }
       const group = new GroupSink(sink)
-      for (const { out } of rows) replayResponse(out.view(), group)
+      const budget = this.#newBudget()
+      for (const row of rows) {
+        if (row.isKept) replayResponse(row.out.view(), group)
+        else await tracing.run(trace, () => this.#readRow(row.command, consistency, group))
+        await budget.spend(1, row.bytes)
+      }
       group.close()
       completion.done(null)
     }).catch((error: unknown) => completion.done(clientErrorOf(error)))
@@ -64,20 +68,42 @@ export class NearestReads {
     for (let count = nearest.count + SPARE; count <= MOST_ROWS; count *= FACTOR) {
       const found = await tracing.run(trace, () => searchReplicas(this.#parts, command, { ...nearest, count }, consistency)).catch(unlessExpected)
       if (found === null) return null
-      const places = sortedPlaces(command, found.places)
-      const read = (place: NearPlace): Promise<NearRows> =>
-        tracing.run(trace, () => this.#readRow(rowCommand(command, place), consistency, new NearRows(command, nearest, found.bound)))
-      const rows: NearRows[] = []
-      while (places.length > 0) pushAll(rows, await Promise.all(places.splice(0, ROWS_AT_ONCE).map(read)))
+      const room = { bytes: this.#parts.deps.sizes.nearestKeptBytes }
+      const rows = sortedPlaces(command, found.places)
+        .map((place) => new NearRows(rowCommand(command, place), nearest, found.bound, room))
+      await this.#readAll(rows, (row) => tracing.run(trace, () => this.#readRow(row.command, consistency, row)))
       if (rows.reduce((sum, { near }) => sum + near, 0) >= nearest.count || found.bound === Number.NEGATIVE_INFINITY) return rows
     }
     return null
   }
 
-  #readRow(command: ReadCommand, consistency: Consistency, into: NearRows): Promise<NearRows> {
+  async #readAll(rows: readonly NearRows[], read: (row: NearRows) => Promise<void>): Promise<void> {
+    const budget = this.#newBudget()
+    const waiting = rows.values()
+    const work = async (): Promise<void> => {
+      for (const row of waiting) {
+        await read(row)
+        await budget.spend(1, row.bytes)
+      }
+    }
+    // The first row shows how large they are.
+    const first = waiting.next().value
+    if (first === undefined) return
+    await read(first)
+    const { indexConcurrentReads, nearestKeptBytes } = this.#parts.deps.sizes
+    const concurrency = Math.min(indexConcurrentReads, Math.ceil(nearestKeptBytes / Math.max(1, first.bytes)))
+    await Promise.all(Array.from({ length: concurrency }, work))
+  }
+
+  #readRow(command: ReadCommand, consistency: Consistency, into: RowSink): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#reads.read(command, consistency, into, { done: (error) => (error === null ? resolve(into) : reject(error)) })
+      this.#reads.read(command, consistency, into, { done: (error) => (error === null ? resolve() : reject(error)) })
     })
+  }
+
+  #newBudget(): TurnBudget {
+    const { clock, sizes } = this.#parts.deps
+    return new TurnBudget(clock, sizes.rowsPerShare)
   }
 }
 
@@ -98,16 +124,21 @@ function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): Nea
     comparePartitions(a.token, a.key, b.token, b.key) || table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length))
 }
 
-/** Keeps the rows, and counts those that are nearer than the bound. */
+/** Keeps the rows of one command while there is room, and counts those that are nearer than the bound. */
 class NearRows extends ResponseWriter {
   near = 0
-  readonly #command: ReadCommand
+  bytes = 0
+  isKept = true
+  readonly command: ReadCommand
+  /** Shared by all rows of a round. */
+  readonly #room: { bytes: number }
   readonly #nearest: Nearest
   readonly #bound: number
 
-  constructor(command: ReadCommand, nearest: Nearest, bound: number) {
-    super()
-    this.#command = command
+  constructor(command: ReadCommand, nearest: Nearest, bound: number, room: { bytes: number }) {
+    super(256)
+    this.#room = room
+    this.command = command
     this.#nearest = nearest
     this.#bound = bound
   }
@@ -115,9 +146,12 @@ class NearRows extends ResponseWriter {
   override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (live && (itemFlags(bytes as Buffer, from) & FLAG.static) === 0) {
       const cell = decodeRow(new ByteReader(bytes, from, to)).cells.find(({ column }) => column === this.#nearest.column)
-      const value = cell !== undefined && isLiveCell(cell, this.#command.nowSeconds) ? cell.value : null
+      const value = cell !== undefined && isLiveCell(cell, this.command.nowSeconds) ? cell.value : null
       if (value !== null && (this.#nearest.wanted.to(value as Buffer) ?? this.#bound) > this.#bound) this.near++
     }
-    return super.row(bytes, from, to, live)
+    this.bytes += to - from
+    this.#room.bytes -= to - from
+    this.isKept &&= this.#room.bytes >= 0
+    return !this.isKept || super.row(bytes, from, to, live)
   }
 }

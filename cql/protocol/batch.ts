@@ -6,14 +6,22 @@ import type { BatchEntry, BatchType } from "../request.ts"
 import { PooledValues } from "./bound-values.ts"
 import type { BodyReader } from "./primitives.ts"
 import type { PooledQueryOptions } from "./query-options.ts"
+import { Buffer } from "../../runtime/pure.ts"
 
 const TYPES: readonly BatchType[] = ["LOGGED", "UNLOGGED", "COUNTER"]
 const KEPT_ENTRIES = 1024
+const NO_BYTES = Buffer.alloc(0)
 
 class PooledEntry implements BatchEntry {
   query: string | null = null
   preparedId: string | null = null
   readonly values = new PooledValues(8)
+
+  release(): void {
+    this.query = null
+    this.values.clear()
+    this.values.buffer = NO_BYTES
+  }
 }
 
 /** Decodes batches into the same objects every time. */
@@ -27,6 +35,8 @@ export class BatchDecoder {
   read(body: BodyReader, version: number, options: PooledQueryOptions): void {
     this.type = readType(body)
     const count = body.short("the number of queries")
+    // An entry that is not used again would keep the frame of its batch alive: each a different one, at worst.
+    for (let i = count; i < this.entries.length; i++) (this.entries[i] as PooledEntry).release()
     this.entries.length = 0
     if (this.#pool.length > KEPT_ENTRIES) this.#pool.length = KEPT_ENTRIES
     for (let i = 0; i < count; i++) this.entries.push(this.#readEntry(i, body, version))

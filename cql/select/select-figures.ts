@@ -14,7 +14,6 @@ import { Buffer } from "../../runtime/pure.ts"
 import { prefixOf } from "./select-groups.ts"
 import type { GroupFigures } from "./view-aggregates.ts"
 
-const FEW_ROWS = 16
 /** Reading so many rows costs about as much as the two round trips that skip them. */
 const LARGE_GROUP_ROWS = 200
 const INDISTINCT: ReadonlySet<string> = new Set(["boolean", "float", "double"])
@@ -29,14 +28,17 @@ interface Group {
 /** Of one page. */
 export class FigureChoice {
   /** The limit of the next command for rows. */
-  rows = FEW_ROWS
+  rows: number
+  readonly #firstRows: number
   readonly #view: TableSchema
   /** Of the only group that is wanted of each partition; null: there may be several. */
   readonly #prefix: Buffer | null
   #isWithinGroup = false
   #asked: Group | null = null
 
-  constructor(view: TableSchema, slices: readonly ClusteringSlice[] | null) {
+  constructor(view: TableSchema, slices: readonly ClusteringSlice[] | null, firstRows: number) {
+    this.rows = firstRows
+    this.#firstRows = firstRows
     this.#view = view
     this.#prefix = onlyPrefix(groupDepth(view), slices)
   }
@@ -66,7 +68,7 @@ export class FigureChoice {
 
   /** Returns the group that the figures are of. */
   answered({ rows }: GroupFigures): Group {
-    this.rows = rows >= LARGE_GROUP_ROWS ? FEW_ROWS : Math.min(2 * this.rows, NO_LIMIT)
+    this.rows = rows >= LARGE_GROUP_ROWS ? this.#firstRows : Math.min(2 * this.rows, NO_LIMIT)
     return this.#asked as Group
   }
 }

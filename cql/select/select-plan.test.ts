@@ -10,7 +10,8 @@ function reusedRuns(query: string, valueBytes: number): number {
   sandbox.run("CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   sandbox.put("t", { k: 1, v: "x".repeat(valueBytes) })
   const { plan, variables } = sandbox.compile(query)
-  const start = (): Select[] => Array.from({ length: RUNS }, () => plan.bind(sandbox.options(variables, []), NOW_SECONDS))
+  const options = sandbox.options(variables, [])
+  const start = (): Select[] => Array.from({ length: RUNS }, () => plan.bind(options, NOW_SECONDS))
   const first = start()
   for (const run of first) sandbox.finish(run)
   return start().filter((run) => first.includes(run)).length

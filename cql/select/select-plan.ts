@@ -46,8 +46,8 @@ export class SelectPlan implements ReadPlan {
       pooled ??
       new SelectRun(this.definition, (finished) => this.#release(finished), this.#variables.userFunctions[0])
     run.start(values, options, nowSeconds)
-    const { join } = this.definition
-    return join === null ? run : new JoinedSelect(join, run)
+    const { join, sizes } = this.definition
+    return join === null ? run : new JoinedSelect(join, run, sizes)
   }
 
   #release(run: SelectRun): void {

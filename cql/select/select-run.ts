@@ -123,7 +123,9 @@ export class SelectRun implements Select, FiguresSink {
     }
     this.#slices = this.#bindSlices(values)
     if (this.#slices?.length === 0) this.#targets = []
-    this.#figures = definition.figureIndexes === null ? null : new FigureChoice(definition.table, this.#slices)
+    this.#figures = definition.figureIndexes === null
+      ? null
+      : new FigureChoice(definition.table, this.#slices, definition.sizes.groupFirstRows)
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []

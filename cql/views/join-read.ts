@@ -4,6 +4,7 @@
 // The coordinator merges the replicas' answers for each side first. A replica could not join: one may have only the order,
 // another only the customer. At most one page of each side is in memory.
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
+import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Row } from "../../data/row.ts"
@@ -13,9 +14,6 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { Select } from "../plan.ts"
 import { leftSlices, rightSlices, splitClustering } from "./join-slices.ts"
 import { type JoinTables, joinedRow } from "./joined-row.ts"
-
-/** Of one read of a side. */
-const MAX_ROWS = 1000
 
 interface Partition {
   readonly token: Token
@@ -27,8 +25,15 @@ interface SideRow {
   readonly row: Row
 }
 
-/** Yields reads, and is resumed with their live rows. */
-type Reads = Generator<ReadCommand, void, readonly SideRow[]>
+/** The live rows of one read of a side. */
+interface SidePage {
+  readonly rows: readonly SideRow[]
+  /** The read was stopped at `joinCommandBytes`: more rows may follow, although these are fewer than its limit. */
+  readonly isCut: boolean
+}
+
+/** Yields reads, and is resumed with their rows. */
+type Reads = Generator<ReadCommand, void, SidePage>
 
 export class JoinedSelect implements Select {
   readonly ignoresRangeTombstones = true
@@ -36,17 +41,21 @@ export class JoinedSelect implements Select {
   readonly #reads: Reads
   #partition: Partition | null = null
   #rows: SideRow[] = []
+  #bytes = 0
+  readonly #maxBytes: number
 
   /** `select`: of the view as readers see it. */
-  constructor(tables: JoinTables, select: Select) {
+  constructor(tables: JoinTables, select: Select, sizes: InternalSizes) {
     this.#select = select
-    this.#reads = readsFor(tables, select)
+    this.#maxBytes = sizes.joinCommandBytes
+    this.#reads = readsFor(tables, select, sizes.joinCommandRows)
   }
 
   next(): ReadCommand | null {
-    const rows = this.#rows
+    const page = { rows: this.#rows, isCut: this.#bytes >= this.#maxBytes }
     this.#rows = []
-    return this.#reads.next(rows).value ?? null
+    this.#bytes = 0
+    return this.#reads.next(page).value ?? null
   }
 
   result(): ReturnType<Select["result"]> {
@@ -59,16 +68,20 @@ export class JoinedSelect implements Select {
 
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const row = live ? decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))) : null
-    if (row !== null && !row.isStatic) this.#rows.push({ partition: this.#partition as Partition, row })
-    return true
+    if (row === null || row.isStatic) return true
+    this.#rows.push({ partition: this.#partition as Partition, row })
+    this.#bytes += to - from
+    return this.#bytes < this.#maxBytes
   }
 
   rangeTombstone(): void {}
   partitionEnd(): void {}
 }
 
-function* readsFor(tables: JoinTables, select: Select): Reads {
-  for (let command = select.next(); command !== null; command = select.next()) yield* new NestedLoop(tables, command, select).run()
+function* readsFor(tables: JoinTables, select: Select, maxRows: number): Reads {
+  for (let command = select.next(); command !== null; command = select.next()) {
+    yield* new NestedLoop(tables, command, select, maxRows).run()
+  }
 }
 
 /** Answers one command: the sink gets as many rows as its limit, or all there are. */
@@ -76,6 +89,7 @@ class NestedLoop {
   readonly #tables: JoinTables
   readonly #command: ReadCommand
   readonly #sink: RowSink
+  readonly #maxRows: number
   readonly #out = new ByteWriter(256)
   /** Rows that the sink still takes, in all and of the partition at hand. */
   #wanted: number
@@ -84,7 +98,8 @@ class NestedLoop {
   /** All right rows of the partition at hand, once they have come in one page. */
   #allRight: readonly SideRow[] | null = null
 
-  constructor(tables: JoinTables, command: ReadCommand, sink: RowSink) {
+  constructor(tables: JoinTables, command: ReadCommand, sink: RowSink, maxRows: number) {
+    this.#maxRows = maxRows
     this.#tables = tables
     this.#command = command
     this.#sink = sink
@@ -104,11 +119,12 @@ class NestedLoop {
       after = { ...after, clustering: ofLeft.length === 0 ? null : ofLeft }
     }
     // Pages grow, since left rows may find no partner.
-    for (let limit = Math.min(this.#wanted, MAX_ROWS); this.#wanted > 0; limit = Math.min(4 * limit, MAX_ROWS)) {
+    const maxRows = this.#maxRows
+    for (let limit = Math.min(this.#wanted, maxRows); this.#wanted > 0; limit = Math.min(4 * limit, maxRows)) {
       if (target.kind === "partition" && after?.clustering === null) break
-      const rows = yield { ...this.#command, table: left, slices, after, limit, perPartitionLimit: NO_LIMIT }
+      const { rows, isCut } = yield { ...this.#command, table: left, slices, after, limit, perPartitionLimit: NO_LIMIT }
       for (const row of rows) if (this.#wanted > 0) yield* this.#join(row, null)
-      if (rows.length < limit) break
+      if (rows.length < limit && !isCut) break
       const { partition, row } = rows.at(-1) as SideRow
       const isFinished = this.#wantedOfPartition === 0 || left.clustering.length === 0
       after = { ...partition, clustering: isFinished ? null : row.clustering }
@@ -119,7 +135,8 @@ class NestedLoop {
   /** The page before ended among the right rows of this left row. */
   *#resume(partition: Partition, ofLeft: Uint8Array, ofRight: Uint8Array): Reads {
     const slices = ofLeft.length === 0 ? null : [{ start: ofLeft, startInclusive: true, end: ofLeft, endInclusive: true }]
-    const [row] = yield { ...this.#readOf(partition), table: this.#tables.left, slices, after: null, limit: 1 }
+    const command = { ...this.#readOf(partition), table: this.#tables.left, slices, after: null, limit: 1 }
+    const { rows: [row] } = yield command
     if (row !== undefined) yield* this.#join(row, ofRight)
   }
 
@@ -132,15 +149,17 @@ class NestedLoop {
     for (let clustering = from; this.#room > 0; ) {
       const isAll = slices === null && clustering === null
       const known = isAll ? this.#allRight : null
-      const limit = Math.min(this.#room, MAX_ROWS)
+      const limit = Math.min(this.#room, this.#maxRows)
       const after = clustering === null ? null : { ...partition, clustering }
-      const rows = known ?? (yield { ...this.#readOf(partition), table, slices, after, limit })
+      const { rows, isCut }: SidePage = known === null
+        ? yield { ...this.#readOf(partition), table, slices, after, limit }
+        : { rows: known, isCut: false }
       for (const { row } of rows) this.#emit(partition, left, row)
       if (isAll && rows.length === 0) {
         if (join.isOuter) this.#emit(partition, left, null)
         else this.#wantedOfPartition = 0
       }
-      if (known !== null || rows.length < limit || table.clustering.length === 0) {
+      if (known !== null || (rows.length < limit && !isCut) || table.clustering.length === 0) {
         if (isAll) this.#allRight = rows
         return
       }

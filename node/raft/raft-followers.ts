@@ -12,6 +12,10 @@ import type { RaftMessage } from "./raft-messages.ts"
 /** After these a message is taken for lost. */
 const LOST_TICKS = 3
 const MAX_ENTRIES_PER_MESSAGE = 64
+/**
+ * An entry may hold the whole schema, and so many of those do not fit in a message. Measured as JSON, as they are sent.
+ */
+const MAX_CHARACTERS_PER_MESSAGE = 1 << 20
 
 interface Follower {
   /** The log there is this one's, and durable, up to here. */
@@ -137,9 +141,17 @@ export class Followers<Data> {
       this.behind.add(node)
       return
     }
-    const entries = log.from(follower.next, MAX_ENTRIES_PER_MESSAGE)
+    const entries = firstThatFit(log.from(follower.next, MAX_ENTRIES_PER_MESSAGE))
     const { term, commit } = now()
     say(node, { kind: "append", term, previousIndex, previousTerm, entries, commit })
     if (!follower.isProbed) follower.next += entries.length
   }
+}
+
+/** The first entry is sent however large it is. */
+function firstThatFit<Entry>(entries: Entry[]): Entry[] {
+  if (entries.length <= 1) return entries
+  let characters = 0
+  const end = entries.findIndex((entry) => (characters += JSON.stringify(entry).length) > MAX_CHARACTERS_PER_MESSAGE)
+  return end < 0 ? entries : entries.slice(0, Math.max(1, end))
 }
