@@ -83,8 +83,8 @@ export interface DerivedWriter {
 }
 
 /**
- * Receives what a read finds, in the order asked for. Byte ranges are valid during the call only and hold rows in the
- * row format: the merged, canonical form, with tombstones and expired cells that are not purged yet, because other
+ * Receives what a read finds, in the order asked for. Keys, bounds and byte ranges are valid during the call only.
+ * Rows are in the row format: the merged, canonical form, with tombstones and expired cells that are not purged yet, because other
  * replicas' answers are merged with them.
  */
 export interface RowSink {

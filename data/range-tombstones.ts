@@ -3,6 +3,7 @@
 // A bound stands between rows: (prefix, side), side -1 before every row that starts with the prefix, +1 behind them.
 // An empty start is before everything, an empty end behind everything. Of overlapping tombstones the stronger deletion
 // holds in each part; neighbours with the same deletion are joined, so that equal sets of tombstones give equal lists.
+import { Buffer } from "../runtime/pure.ts"
 import { replaceRange } from "./arrays.ts"
 import { componentCount } from "./comparator.ts"
 import type { Deletion, RangeTombstone } from "./row.ts"
@@ -19,6 +20,11 @@ export function strongerDeletion(a: Deletion | null, b: Deletion | null): Deleti
   if (a === null) return b
   if (b === null) return a
   return compareDeletions(a, b) >= 0 ? a : b
+}
+
+/** A copy with bytes of its own, to keep beyond the call that lent the tombstone. */
+export function ownTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): RangeTombstone {
+  return { start: Buffer.from(start), startInclusive, end: Buffer.from(end), endInclusive, deletion }
 }
 
 export interface Bound {

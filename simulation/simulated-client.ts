@@ -4,6 +4,7 @@ import type { PreparedDescription, ResultMetadata } from "../cql/metadata.ts"
 import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply, RequestHandler, SchemaEvent } from "../cql/request.ts"
 import { ByteWriter } from "../data/bytes.ts"
 import { Buffer } from "../runtime/pure.ts"
+import { type Loan, lending } from "./borrowed-buffers.ts"
 
 export interface ClientResult {
   readonly kind: "void" | "rows" | "keyspace" | "prepared" | "schema"
@@ -61,15 +62,17 @@ export class SimulatedClient {
     return this.#request(options, (given, reply) => this.#handler.execute(id.toString("latin1"), options.resultMetadataId ?? null, given, reply))
   }
   batch(type: BatchType, entries: readonly BatchEntry[], options: ClientOptions = {}): Promise<ClientResult> {
-    return this.#request(options, (given, reply) => this.#handler.batch(type, entries, given, reply))
+    return this.#request(options, (given, reply, loan) => this.#handler.batch(type, loan.deep(entries), given, reply))
   }
 
-  #request(options: ClientOptions, start: (options: QueryOptions, reply: Reply) => void): Promise<ClientResult> {
+  #request(
+    options: ClientOptions, start: (options: QueryOptions, reply: Reply, loan: Loan) => void,
+  ): Promise<ClientResult> {
     return new Promise((resolve, reject) => {
       const reply = new ClientReply(this.state, options.traced === true, resolve, reject)
       this.#handler.readBegins?.()
       try {
-        start(queryOptions(options), reply)
+        lending((loan) => start(loan.deep(queryOptions(options)), reply, loan))
       } catch (error) {
         if (!(error instanceof RequestError)) throw error
         reply.error(error)

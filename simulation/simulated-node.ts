@@ -11,6 +11,7 @@ import type { AppendFile, Disk } from "../runtime/disk.ts"
 import type { SimulatedProcess } from "../runtime/simulated/simulation.ts"
 import { type StoreParts, openStore } from "../storage/open-store.ts"
 import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "../storage/tables/store-options.ts"
+import { lendToCoordinator, lendToStore } from "./borrowed-buffers.ts"
 import type { MemoryStore } from "./memory-store.ts"
 
 const USUAL_LAG_MS = 200
@@ -93,6 +94,7 @@ export class SimulatedNode {
     if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
     const ports = portsOf(process, given, options, lag)
     const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
+    lendToCoordinator(parts.coordinator)
     await startNode(parts)
     return new SimulatedNode(process, parts, lag)
   }
@@ -107,7 +109,8 @@ function portsOf(process: SimulatedProcess, config: NodeConfig, { memory, storeO
       return Promise.resolve(network)
     },
     openStore: async (parts: StoreParts) => {
-      if (memory === null) return openStore({ ...parts, options: { ...parts.options, ...storeOptions } })
+      const options = { ...parts.options, ...storeOptions }
+      if (memory === null) return lendToStore(await openStore({ ...parts, options }))
       memory.reopen(parts.events, parts.options.tables)
       return memory
     },

@@ -103,11 +103,20 @@ export class Store implements LocalStore {
       if (admitted !== null) return this.#applyLater(admitted, bytes, source, derive)
     }
     if (hasViews && derive !== null) {
-      const waiting = this.#state.pace.shouldWait() ? bringIn((into) => addMissingForDerive(bytes, this.#tables, into)) : null
+      const waiting = this.#state.pace.shouldWait() ? this.#loadExistingRows(bytes) : null
       if (waiting !== null) return this.#applyLater(this.#loaded(waiting), bytes, source, derive)
       return this.#writes.apply(bytes, derive)
     }
     return this.#keep(bytes)
+  }
+
+  /** Brings the blocks of the rows that the mutation changes into the cache. Null: they are there. */
+  #loadExistingRows(borrowed: Buffer): Promise<void> | null {
+    // `bringIn` asks again after each wait. By then the caller has reused its buffer, and a table may be gone.
+    const mutation = Buffer.from(borrowed.subarray(0, readUint32(borrowed, 0)))
+    return bringIn((into) => {
+      if (tablesOf(mutation).every((id) => this.#tables.has(id))) addMissingForDerive(mutation, this.#tables, into)
+    })
   }
 
   /** Waits until the memtables have room; not for ever (tables/waiting-writes.ts). */

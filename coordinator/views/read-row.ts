@@ -2,6 +2,7 @@
 import { ByteReader } from "../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
+import { ownTombstone } from "../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import { decodeRow } from "../../data/row-format.ts"
@@ -45,7 +46,7 @@ export class OneRowSink implements RowSink {
     this.#partitionDeletion = deletion
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#tombstones.push(tombstone)
+    this.#tombstones.push(ownTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     // The bytes are the store's: the row is kept beyond this call, while it is sent.

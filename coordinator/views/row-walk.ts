@@ -2,6 +2,7 @@
 // make entries and once to compare with another replica.
 import { ByteReader, ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../data/local-store.ts"
+import { ownTombstone } from "../../data/range-tombstones.ts"
 import { coveringDeletion, mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import { FLAG, decodeRow, encodeRangeTombstone, itemFlags } from "../../data/row-format.ts"
@@ -47,7 +48,7 @@ export class RowViewSink implements RowSink {
     this.#tombstones = []
   }
   rangeTombstone(tombstone: RangeTombstone): void {
-    this.#tombstones.push(tombstone)
+    this.#tombstones.push(ownTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
     const found = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))

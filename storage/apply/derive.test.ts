@@ -191,3 +191,14 @@ test("a write that waited for the disk sees what was written meanwhile", async (
   expect(lines).toEqual(["1 marker@2 3=between@2 + 1 marker@3 3=late@3 = 1 marker@3 3=late@3"])
   await machine.settle(store.close())
 })
+
+test("a write that waits for the disk while its table is dropped is refused", async () => {
+  const machine = new Machine()
+  const store = await machine.open(1)
+  const write = mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 1, marker: true, cells: [] }] })
+  await store.apply(write, "client", null)
+  await machine.settle(store.flush())
+  const waiting = store.apply(write, "client", recorder([]))
+  store.setTables([SIDE])
+  await expect(machine.settle(waiting)).rejects.toThrow(/truncated/)
+})

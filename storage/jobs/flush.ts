@@ -36,7 +36,7 @@ declare module "../../runtime/jobs.ts" {
 export async function run(spec: FlushSpec, disk: Disk, signal: AbortSignal): Promise<SSTableJobResult> {
   const table = resolveTable(spec.table)
   const arena = SlabArena.attach(spec.slabs)
-  const memtable = { arena, rows: new RowVector(arena, table.compareClustering), tombstoneRewrites: 0 }
+  const memtable = { arena, rows: new RowVector(arena, table.compareClustering) }
   const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
   const writer = new SSTableWriter(disk, spec.path, options)
   const output = new PartitionOutput(writer)

@@ -8,8 +8,7 @@
 //    share one budget, from which the list used longest ago goes first.
 //
 // Partitions with few range tombstones are not kept: making their list costs less than looking for it.
-import { Buffer } from "../../runtime/pure.ts"
-import { addAllDisjoint, compareDeletions, disjointRangeTombstones } from "../../data/range-tombstones.ts"
+import { addAllDisjoint, compareDeletions, disjointRangeTombstones, ownTombstone } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { PartitionSource, TombstoneStamp } from "./partition-source.ts"
@@ -124,10 +123,6 @@ export class RangeTombstoneCache {
 
 function bytesOf(tombstones: readonly RangeTombstone[]): number {
   return tombstones.reduce((sum, { start, end }) => sum + TOMBSTONE_BYTES + start.length + end.length, 0)
-}
-
-function ownTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): RangeTombstone {
-  return { start: Buffer.from(start), startInclusive, end: Buffer.from(end), endInclusive, deletion }
 }
 
 function sameDeletion(a: Deletion | null, b: Deletion | null): boolean {

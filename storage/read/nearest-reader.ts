@@ -117,7 +117,8 @@ class VectorSink implements RowSink {
   partition(token: Token, key: Uint8Array): void {
     this.#partitionBegins()
     this.#token = token
-    this.#key = key
+    // A long scan pauses in the middle of a partition, and the block that holds the key may be reused meanwhile.
+    this.#key = Buffer.from(key)
   }
   rangeTombstone(): void {}
   row(bytes: Uint8Array, from: number, to: number): boolean {

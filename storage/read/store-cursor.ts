@@ -99,7 +99,7 @@ export class StoreCursor implements RowCursor {
     // Without a key: everything behind the token, which the range's start says as well as any position.
     const start = from !== null && from.key === null && rangeContains(range, from.token.high, from.token.low) ? before(from.token) : range.start
     this.#range = { start, end: range.end }
-    if (from !== null && from.key !== null) this.#after = { token: from.token, key: from.key, clustering: null }
+    if (from !== null && from.key !== null) this.#after = { token: from.token, key: copyOf(from.key, 0, from.key.length), clustering: null }
   }
 
   async next(rows: number, sink: RowSink): Promise<boolean> {
