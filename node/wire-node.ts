@@ -244,6 +244,7 @@ async function wireStorage(base: Base, cluster: ClusterParts, failures: FailureP
     maxSegments: Math.ceil(config.storage.maxViewBacklogBytes / config.storage.commitlogSegmentSizeBytes),
     dirtyFile: stateFile(disk, config.dataDirectory, "dirty"), buildFile: stateFile(disk, config.dataDirectory, "view-builds"), pace,
     self, incarnation: identity.incarnation, router, metadata, liveness: heartbeats, clock, voided, waiting, store: () => local, log: (line) => log.info(line), reportBug: bugs.report,
+    sizes: base.sizes,
     ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
   })
   const repairRecords = new RepairRecords({ self, router, metadata, clock, ...repairsFile(disk, config.dataDirectory, log) })
@@ -415,6 +416,7 @@ function wireViewWork(base: Base, cluster: ClusterParts, { local, views, pace }:
   const shared = { self, incarnation, metadata, liveness: heartbeats, clock, views, log: (line: string) => base.log.info(line), reportBug: bugs.report }
   const scrubber = new Scrubber({
     ...shared, router, voided, store: () => local, read: coordinator.read.bind(coordinator), file: scrubFile(base), pace, owes: () => views.pending > 0,
+    sizes: base.sizes,
   })
   const file = stateFile(disk, config.dataDirectory, "view-jobs")
   const maxPending = config.storage.maxPendingViewUpdates
@@ -458,5 +460,9 @@ function functionContext({ ports: { clock, random }, config, sizes }: Base): Fun
   const context = {
     nowMicros, hasColumnMasks, hasViewExtensions, sizes, randomBytes: (count: number) => random.bytes(count),
   }
-  return userDefinedFunctions === null ? context : { ...context, scripts: new ScriptSandbox({ load: loadQuickJs, loadJavaParser, nowMicros, atTurnEnd: (fn) => clock.atTurnEnd(fn), limits: userDefinedFunctions }) }
+  if (userDefinedFunctions === null) return context
+  // A microtask, so that a conditional update that resumes later in the same turn has its own budget for functions.
+  const atTurnEnd = (fn: () => void): void => void Promise.resolve().then(fn)
+  const sandbox = { load: loadQuickJs, loadJavaParser, nowMicros, atTurnEnd, limits: userDefinedFunctions }
+  return { ...context, scripts: new ScriptSandbox(sandbox) }
 }

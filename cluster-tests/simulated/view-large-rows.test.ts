@@ -118,3 +118,24 @@ forSeeds("views follow appends that are told as partial entries", FILE, 3, async
     }
   }
 })
+
+const BLOB_BYTES = 20_000
+const SMALL_BUFFERS = { ...DEFAULT_SIZES, viewWindowBytes: 100_000, viewBuildBytes: 100_000, cursorStepBytes: 50_000 }
+
+async function insertBlobs(session: ViewSession): Promise<void> {
+  const blob = `0x${"ab".repeat(BLOB_BYTES)}`
+  const insert = (p: number) => session.send(`INSERT INTO k.t (p, a, c) VALUES (${p}, ${p}, ${blob})`)
+  await session.cluster.wait(Promise.all(Array.from({ length: 100 }, (_, p) => insert(p))))
+}
+
+test.each(["writes", "a build"])("entries of %s that are not acknowledged are bounded in bytes", async (source) => {
+  const session = await ViewSession.start(0, { nodes: 2, sizes: SMALL_BUFFERS }, 2)
+  await session.run("ALTER TABLE k.t ADD c blob")
+  if (source === "writes") await session.createView()
+  const sent = watchMessages(session, true)
+  await insertBlobs(session)
+  if (source === "a build") await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t PRIMARY KEY (a, p)")
+  await session.cluster.sleep(1000)
+  expect(sent.bytes).toBeGreaterThan(BLOB_BYTES)
+  expect(sent.bytes).toBeLessThan(10 * BLOB_BYTES)
+})
