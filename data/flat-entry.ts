@@ -186,6 +186,9 @@ function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): bool
     if (index < view.partitionParts) partition += view.partitionParts === 1 ? size : size + 3
     else clustering += size + 4
   }
+  if (clustering > MAX_KEY_SIZE) {
+    clustering -= (view.parts.length - view.partitionParts) * (4 - viewShape(view.view).clusteringOverheadBytes)
+  }
   return partition <= MAX_KEY_SIZE && clustering <= MAX_KEY_SIZE
 }
 

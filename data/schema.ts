@@ -137,6 +137,8 @@ export interface ViewDescriptor {
    * neither makes a difference to this view, or it still follows the earlier rules (cql/views/view-rules.ts).
    */
   readonly rules?: 2
+  /** Only the values count towards the limit of its clustering. Absent: so do four bytes for each column. */
+  readonly longKeys?: true
   /** Key columns of the view where values that are equal may have other bytes and the base tells its rows apart otherwise than a
    * table with the view's key would. Absent: there are none, or the view is from a release that did not see to it. */
   readonly equalForms?: ViewEqualForms
@@ -233,6 +235,11 @@ export interface TableDescriptor {
   readonly view: ViewDescriptor | null
   /** WITH COMPACT STORAGE. Absent: without. */
   readonly compact?: true
+  /**
+   * Sets and maps inside vectors are stored as the client bound them. Absent: the table has no such column, or it had one
+   * under a release that sorted them, and keeps sorting so that its rows are found by the same bound values.
+   */
+  readonly keepsVectors?: true
   /** Its secondary indexes, by name; none when missing. */
   readonly indexes?: readonly IndexDescriptor[]
   /** Set on the hidden table of an index: the table that is indexed. */

@@ -42,7 +42,8 @@ export function keysToNotify(base: TableSchema, view: TableSchema, existing: Row
   if (merged.row.isStatic) return []
   const shape = viewShape(view)
   const primaryKey = baseKeyValues(base, merged)
-  if (!mayMatchFilters(base, shape, primaryKey, [existing?.row ?? null, incoming.row, merged.row])) return []
+  // The merged row comes first, so that a condition which fails for it is always evaluated, and can be counted.
+  if (!mayMatchFilters(base, shape, primaryKey, [merged.row, incoming.row, existing?.row ?? null])) return []
   const keys = new KeySet(view)
   if (existing !== null) keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(existing.row, existing.row.deletion, column)))
   keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(merged.row, merged.row.deletion, column)))
@@ -133,20 +134,21 @@ function keyOf(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[
     if (value === null) return null
     key.push(value)
   }
-  return viewKeyExcess(key, shape.partitionColumns) === null ? key : null
+  return viewKeyExcess(key, shape) === null ? key : null
 }
 
 /**
  * The bytes of the partition key or of the clustering when they are more than a row can have, else null. Clients are told so
  * when they write such a row; one that was there before its view is in no view.
  */
-export function viewKeyExcess(key: readonly Uint8Array[], partitionColumns: number): number | null {
+export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): number | null {
+  const { partitionColumns, clusteringOverheadBytes } = shape
   let partition = 0
   let clustering = 0
   for (let index = 0; index < key.length; index++) {
     const size = (key[index] as Uint8Array).length
     if (index < partitionColumns) partition += partitionColumns === 1 ? size : size + 3
-    else clustering += size + 4
+    else clustering += size + clusteringOverheadBytes
   }
   return partition > MAX_KEY_SIZE ? partition : clustering > MAX_KEY_SIZE ? clustering : null
 }

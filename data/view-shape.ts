@@ -1,9 +1,9 @@
 // A view's descriptor in the form that deriving and merging entries work with, made once per view.
 import { Buffer, assert } from "../runtime/pure.ts"
-import { unpackCollection } from "./types/collections.ts"
 import type { ColumnId, ComputedColumn, TableId, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
-import type { ValueComparator } from "./types/operations.ts"
+import type { CqlType } from "./cql-type.ts"
 import { compareValues } from "./types/type-operations.ts"
+import { ValueParts } from "./types/value-parts.ts"
 
 /** Above the ids of stored columns. */
 export const FIRST_COMPUTED_ID = 0x10000
@@ -37,6 +37,8 @@ export interface ViewShape {
   readonly keyColumns: readonly ColumnId[]
   /** How many of them make the view's partition key. */
   readonly partitionColumns: number
+  /** What each clustering column counts towards the limit of the clustering, beside its value. */
+  readonly clusteringOverheadBytes: number
   readonly newKeys: readonly NewKeyShape[]
   readonly filters: readonly FilterShape[]
   /** Those of `keyColumns` and of the filters' columns that are computed, by id. */
@@ -77,6 +79,7 @@ function buildShape(view: TableSchema): ViewShape {
     projections: [...contextProjections, ...projectionsOf(descriptor.selected, false), ...projectionsOf(descriptor.virtual, true)].toSorted(byViewColumn),
     keyColumns: descriptor.keyColumns,
     partitionColumns: view.partitionKey.length,
+    clusteringOverheadBytes: descriptor.longKeys === true ? 0 : 4,
     newKeys: descriptor.newKeyColumns.map((baseColumn) => {
       const contextColumn = contextOf.get(baseColumn)
       assert(contextColumn !== undefined, "every new key column is in the context")
@@ -99,9 +102,16 @@ export function baseTablesOf({ baseTable, join }: ViewDescriptor): TableId[] {
 }
 
 /** What a column of the view holds: a column of the base, or a computed key. Null: neither. Ids of key columns are their indexes. */
-export function baseColumnOf({ keyColumns, selected, context }: ViewDescriptor, id: ColumnId): ColumnId | null {
-  return keyColumns[id] ?? [...selected, ...context].find(({ view }) => view === id)?.base ?? null
+export function baseColumnOf(descriptor: ViewDescriptor, id: ColumnId): ColumnId | null {
+  let held = heldColumns.get(descriptor)
+  if (held === undefined) {
+    held = new Map([...descriptor.context, ...descriptor.selected].map(({ base, view }) => [view, base]))
+    heldColumns.set(descriptor, held)
+  }
+  return descriptor.keyColumns[id] ?? held.get(id) ?? null
 }
+
+const heldColumns = new WeakMap<ViewDescriptor, ReadonlyMap<ColumnId, ColumnId>>()
 
 function projectionsOf(pairs: readonly { readonly base: ColumnId; readonly view: ColumnId }[], isVirtual: boolean): Projection[] {
   return pairs.map(({ base, view }) => ({ base, view, isVirtual })).toSorted(byViewColumn)
@@ -121,19 +131,19 @@ function filterShape(view: TableSchema, filter: ViewFilter, keyColumns: readonly
   const computed = view.view?.computed?.find(({ id }) => id === filter.column)
   const holder = computed ?? (keyIndex >= 0 ? [...view.partitionKey, ...view.clustering][keyIndex] : view.columnById[contextColumn])
   assert(holder !== undefined && holder !== null, "every filter column is in the key or in the context")
-  const compare = compareValues(holder.type)
   const operand = Buffer.from(filter.value, "base64")
-  return { baseColumn: filter.column, keyIndex, contextColumn, accepts: condition(filter.operator, compare, operand) }
+  return { baseColumn: filter.column, keyIndex, contextColumn, accepts: condition(filter.operator, holder.type, operand) }
 }
 
-function condition(operator: ViewFilter["operator"], compare: ValueComparator, operand: Buffer): (value: Uint8Array) => boolean {
+function condition(operator: ViewFilter["operator"], type: CqlType, operand: Buffer): (value: Uint8Array) => boolean {
+  const compare = compareValues(type)
   const order = (value: Uint8Array): number => compare(value, 0, value.length, operand, 0, operand.length)
   switch (operator) {
     case "IS NOT NULL":
       return () => true
     case "IN": {
-      const values = unpackCollection(operand)
-      return (value) => values.some((each) => compare(value, 0, value.length, each, 0, each.length) === 0)
+      const values = new ValueParts({ kind: "list", element: type, frozen: true }, operand)
+      return (value) => values.find("values", value) >= 0
     }
     case "=":
       return (value) => order(value) === 0

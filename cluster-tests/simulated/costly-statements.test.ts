@@ -50,3 +50,20 @@ test("thousands of conditions on one collection are each tested", async () => {
   expect((await ask(update)).rows[0]?.[0]?.[0]).toBe(1)
   for (const absent of [-1, 3000]) expect((await ask(`${update} AND l CONTAINS ${absent}`)).rows[0]?.[0]?.[0]).toBe(0)
 })
+
+test("tables gain, rename and lose thousands of columns in single statements", async () => {
+  const names = (prefix: string): string[] => Array.from({ length: 2000 }, (_, index) => prefix + (1000 + index))
+  const [keys, values] = [names("c"), names("v")]
+  await ask(`CREATE TABLE ks.many (k int, ${keys.map((name) => `${name} int`).join()}, PRIMARY KEY (k, ${keys.join()}))`)
+  await ask(`ALTER TABLE ks.many ADD (${values.map((name) => `${name} int`).join()})`)
+  await ask(`ALTER TABLE ks.many DROP (${values.slice(1).join()})`)
+  await ask(`ALTER TABLE ks.many RENAME ${keys.map((name) => `${name} TO x${name}`).join(" AND ")} AND xc1000 TO c1001`)
+  await ask(`CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t
+    WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)`)
+  await ask(`ALTER TABLE ks.t ADD (${values.map((name) => `${name} int`).join()})`)
+  await ask("INSERT INTO ks.t (k, v, v2999) VALUES (2, 2, 9)")
+  await ask("WAIT FOR VIEW ks.by_v")
+  expect((await ask("SELECT v2999 FROM ks.by_v WHERE v = 2")).rows[0]?.[0]?.readInt32BE()).toBe(9)
+  expect((await ask("SELECT c1001, xc2999, v1000 FROM ks.many")).rows).toEqual([])
+  await expect(ask("SELECT v1001 FROM ks.many")).rejects.toThrow("Undefined column name v1001")
+})

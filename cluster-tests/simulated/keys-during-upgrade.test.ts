@@ -30,3 +30,41 @@ test("a clustering whose size does not fit 16 bits is refused until every node i
   await ask(insert)
   expect((await ask("SELECT c FROM ks.t")).rows.map(([c]) => c?.length)).toEqual([65_531, 65_532])
 })
+
+test("a view that an older release has known keeps its limit for keys", async () => {
+  await ask("CREATE TABLE ks.base (k int PRIMARY KEY, v text)")
+  await beforeUpgrade(() => ask(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.base
+    WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (k, v)`))
+  await ask("ALTER TABLE ks.base ADD n int")
+  await expect(ask(`INSERT INTO ks.base (k, v) VALUES (1, '${"x".repeat(65_532)}')`)).rejects.toThrow("of 65536 is longer")
+})
+
+/** A vector<set<int>, 1>. */
+function vectorOf(first: number, second: number): Buffer {
+  const set = Buffer.alloc(20)
+  for (const [index, value] of [2, 4, first, 4, second].entries()) set.writeInt32BE(value, 4 * index)
+  return Buffer.concat([Buffer.from([set.length]), set])
+}
+
+test("sets inside vectors stay as bound, except in tables whose rows an older release has sorted", async () => {
+  const descending = vectorOf(9, 3)
+  const bound = (text: string): Promise<ClientResult> =>
+    cluster.wait(cluster.client(1).query(text, { values: [...text.matchAll(/\?/g)].map(() => descending) }))
+  const type = "vector<set<int>, 1>"
+  const fill = async (table: string): Promise<void> => {
+    await ask(`CREATE TABLE ks.${table} (k ${type}, c ${type}, v ${type}, PRIMARY KEY (k, c))`)
+    await bound(`INSERT INTO ks.${table} (k, c, v) VALUES (?, ?, ?)`)
+  }
+  await beforeUpgrade(() => fill("old"))
+  await fill("new")
+  for (const [table, stored] of [["old", vectorOf(3, 9)], ["new", descending]] as const) {
+    await ask(`ALTER TABLE ks.${table} ADD n int`)
+    await ask(`CREATE MATERIALIZED VIEW ks.${table}_v AS SELECT k, c, v FROM ks.${table}
+      WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k, c)`)
+    await bound(`UPDATE ks.${table} SET v = ? WHERE k = ? AND c = ? IF v = ?`)
+    await ask(`WAIT FOR VIEW ks.${table}_v`)
+    for (const source of [table, `${table} WHERE k = ? AND c = ?`, `${table}_v WHERE v = ?`]) {
+      expect((await bound(`SELECT k, c, v FROM ks.${source}`)).rows, source).toEqual([[stored, stored, stored]])
+    }
+  }
+})

@@ -2,6 +2,7 @@
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../../cql/errors.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
+import { withUpgradedTables } from "../../cql/schema/upgraded-tables.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
@@ -69,7 +70,9 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
         attempt--
         continue
       }
-      const epoch = await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema: outcome.next, ...(owner === null ? {} : { owner }) })
+      const isUpgraded = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+      const schema = isUpgraded ? withUpgradedTables(snapshot.schemaDescriptor, outcome.next) : outcome.next
+      const epoch = await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema, ...(owner === null ? {} : { owner }) })
       const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
       if (!all) addWarning(reply, "The schema change is made, but not every live node has applied it yet")
       // Of a table that is dropped rows could still be read, and written in vain.

@@ -72,12 +72,12 @@ function checkViews(table: TableSchema, key: Buffer, row: Row): void {
   const primaryKey = [...partitionKeyValues(table, key), ...decodeClustering(row.clustering)]
   const columns = [...table.partitionKey, ...table.clustering]
   for (const view of table.views) {
-    const { keyColumns, partitionColumns } = viewShape(view)
-    const viewKey = keyColumns.map((id) => {
+    const shape = viewShape(view)
+    const viewKey = shape.keyColumns.map((id) => {
       const index = columns.findIndex((column) => column.id === id)
       return index >= 0 ? (primaryKey[index] as Buffer) : (row.cells.find((cell) => cell.column === id && cell.path === null)?.value ?? NO_VALUE)
     })
-    const excess = viewKeyExcess(viewKey, partitionColumns)
+    const excess = viewKeyExcess(viewKey, shape)
     if (excess !== null) throw new InvalidRequestError(`Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`)
   }
 }

@@ -60,8 +60,9 @@ export function withGroups(rows: TableDescriptor, statement: CreateViewStatement
   const table = resolveTable(rows)
   const { keys, computed } = groupedOf(statement, from)
   const having = havingOf({ ...statement, selectors: named(computed) })
+  const userFunctions = userFunctionNames(schema, table.keyspace)
   for (const node of [...computed.map(({ selectable }) => selectable), ...having.flatMap(({ operand, values }) => [operand, ...values])]) {
-    checkRepeatable(node, userFunctionNames(schema, table.keyspace))
+    checkRepeatable(node, userFunctions)
     const bare = bareColumns(node).find((name) => !keys.has(name))
     if (bare !== undefined) throw notAggregated(bare, table)
   }
@@ -70,11 +71,13 @@ export function withGroups(rows: TableDescriptor, statement: CreateViewStatement
   const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)
   const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => (
     { id, name, type, kind, position, reversed, hidden: null }))
+  const names = new Set(columns.map(({ name }) => name))
   for (const selector of computed) {
     const name = selectorName(selector)
     const { type } = compiler.compile(selector.selectable)
     if (!hasAggregate(selector.selectable)) throw notAggregated(selector.text, table)
-    if (columns.some((column) => column.name === name)) throw twoColumns(table.name, name)
+    if (names.has(name)) throw twoColumns(table.name, name)
+    names.add(name)
     checkColumnName(name)
     columns.push({ id: columns.length, name, type, kind: "regular", position: -1, reversed: false, hidden: null })
   }

@@ -134,15 +134,18 @@ function tablesWithKey(keyspace: KeyspaceDescriptor, type: string): string[] {
 
 function renamedFields(renames: readonly { readonly from: string; readonly to: string }[], ifExists: boolean, type: TypeDescriptor, keyspace: string): readonly Field[] {
   const fields = [...type.fields]
+  // Two fields may share a name between renames; the first of them is meant.
+  const indexes = new Map(fields.map(({ name }, index) => [name, [index]]))
   for (const { from, to } of renames) {
     checkNameSize("Field", to)
-    const index = fields.findIndex((field) => field.name === from)
-    if (index < 0) {
+    const index = indexes.get(from)?.shift()
+    if (index === undefined) {
       if (ifExists) continue
       // Cassandra's spelling.
       throw new InvalidRequestError(`Unkown field ${from} in user type ${keyspace}.${type.name}`)
     }
     fields[index] = { ...(fields[index] as Field), name: to }
+    indexes.set(to, [...(indexes.get(to) ?? []), index].sort((a, b) => a - b))
   }
   const names = new Set<string>()
   for (const { name } of fields) {

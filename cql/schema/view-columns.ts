@@ -41,10 +41,12 @@ export class ViewColumns {
     const { base } = source
     const { columns, written } = this.#selection
     const keyColumns = this.#key.map(({ id }) => id)
-    const filtered = where.filters.map(({ column }) => column)
+    const filtered = new Set(where.filters.map(({ column }) => column))
     const newKeyColumns = source.evidenceOf(keyColumns)
-    const filterColumns = base.regulars.filter((column) => filtered.includes(column.id) && !newKeyColumns.includes(column))
-    const values = [...columns.values()].filter((column) => !this.#key.includes(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const evidence = new Set(newKeyColumns)
+    const filterColumns = base.regulars.filter((column) => filtered.has(column.id) && !evidence.has(column))
+    const key = new Set(this.#key)
+    const values = [...columns.values()].filter((column) => !key.has(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
     const selected = values.filter(({ id }) => source.computation(id) === null).map((column) => this.#hold(column, null))
     const context = [...newKeyColumns, ...filterColumns].map((column) => this.#hold(column, "context"))
     const holders = new Map([...context, ...selected, ...keyColumns.map((id, view) => ({ base: id, view }))].map((pair) => [pair.base, pair.view]))

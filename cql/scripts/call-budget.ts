@@ -12,7 +12,7 @@ const FUEL_PER_MS = 3_000_000
 
 export interface BudgetDeps {
   readonly nowMicros: () => number
-  /** Calls `fn` after other requests have been served. If absent, each call has its own budget. */
+  /** Calls `fn` once the running code has returned. If absent, each call has its own budget. */
   readonly atTurnEnd?: (fn: () => void) => void
 }
 

@@ -4,7 +4,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { Cell } from "../../data/row.ts"
 import type { AggregateFunction, AggregateState } from "../functions/function.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import type { ValueParts } from "../statements/value-parts.ts"
+import type { ValueParts } from "../../data/types/value-parts.ts"
 
 /** The values of the row at hand by slot: a RowReader, or what was kept of a group's first row. */
 export interface RowValues {

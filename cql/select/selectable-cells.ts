@@ -15,6 +15,7 @@ import type { CellAttributeNode, Selectable, Term } from "../language/ast-terms.
 import { fieldIndex, sortByPath } from "./select-collections.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
+import { fieldIndex as indexOfField } from "../statements/field-index.ts"
 
 const MAX_INT = 0x7fffffff
 
@@ -53,7 +54,7 @@ function attributeExpression(column: ColumnSchema, node: CellAttributeNode, comp
   if (!isMultiCell(column.type)) return attributeOfFrozen(attribute, column, slot, operand, compiler.compile(operand))
   if (operand.kind === "field") {
     const name = `${attribute}(${compiler.compile(operand).name})`
-    const index = (column.type as Extract<CqlType, { kind: "udt" }>).fields.findIndex((field) => field.name === operand.field)
+    const index = indexOfField((column.type as Extract<CqlType, { kind: "udt" }>).fields, operand.field)
     return single(attribute, name, slot, (cell) => fieldIndex(cell) === index)
   }
   return attributeOfElements(attribute, column, slot, operand as Extract<Selectable, { kind: "element" | "slice" }>, compiler)
@@ -169,7 +170,8 @@ function inOrder(type: CqlType, cells: readonly Cell[]): readonly (Cell | null)[
     case "map":
       return sortByPath(type.key, cells)
     case "udt":
-      return type.fields.map((_field, index) => cells.find((cell) => fieldIndex(cell) === index) ?? null)
+      const byField = new Map(cells.map((cell) => [fieldIndex(cell), cell]))
+      return type.fields.map((_field, index) => byField.get(index) ?? null)
     default:
       assert(false, `${type.kind} has one cell`)
   }

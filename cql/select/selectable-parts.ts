@@ -9,7 +9,7 @@ import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../functions/function.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { fieldIndex } from "../statements/field-index.ts"
-import { ValueParts } from "../statements/value-parts.ts"
+import { ValueParts } from "../../data/types/value-parts.ts"
 
 /** Smaller values are unpacked again by each selector. */
 const SHARED_FROM_BYTES = 256

@@ -74,7 +74,7 @@ function compileConstant(constant: Constant, receiver: ColumnSpecification, cont
 function compileMarker(marker: BindMarker, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
   const index = context.variables.add(marker, receiver)
   const operations = operationsOf(receiver.type)
-  const form = canonicalFormOf(receiver.type)
+  const form = canonicalFormOf(receiver.type, context.table?.descriptor.keepsVectors)
   const value = (values: BoundValues): TermValue => {
     const length = values.lengths[index]
     assert(length !== undefined, "a value is bound for each marker")

@@ -86,6 +86,7 @@ function joinedPairs({ on }: JoinClause, scope: JoinScope): BySide<JoinColumn>[]
 /** What SELECT names, and the columns of the key that it leaves out. */
 class Outputs {
   readonly all: Output[] = []
+  readonly #names = new Set<string>()
   readonly #view: string
   readonly #scope: JoinScope
 
@@ -113,7 +114,8 @@ class Outputs {
 
   #add(output: Output): Output {
     checkColumnName(output.name)
-    if (this.all.some(({ name }) => name === output.name)) throw twoColumns(this.#view, output.name)
+    if (this.#names.has(output.name)) throw twoColumns(this.#view, output.name)
+    this.#names.add(output.name)
     this.all.push(output)
     return output
   }

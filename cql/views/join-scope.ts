@@ -24,6 +24,8 @@ export class JoinScope {
   readonly columns: readonly JoinColumn[]
   /** A table with the columns of both under their full names, to check expressions against. */
   readonly both: TableSchema
+  /** By each name that the parser may give for them: qualified, or not. */
+  readonly #byWritten = new Map<string, readonly JoinColumn[]>()
 
   /** Throws InvalidRequestError. */
   constructor(left: TableDescriptor, right: TableDescriptor, { leftAlias, rightAlias }: JoinClause) {
@@ -35,14 +37,18 @@ export class JoinScope {
     this.columns = SIDES.flatMap((side) => this.tables[side].columns.map((column) => ({
       fullName: `${quoteIdentifier(this.aliases[side])}.${quoteIdentifier(column.name)}`, side, column,
     })))
+    for (const each of this.columns) {
+      for (const name of [each.column.name, this.aliases[each.side] + QUALIFIER_MARK + each.column.name]) {
+        this.#byWritten.set(name, [...(this.#byWritten.get(name) ?? []), each])
+      }
+    }
     const named = this.columns.map(({ fullName, column }, id) => ({ ...column, id, name: fullName }))
     this.both = { ...this.tables.left, columnById: named, columnByName: new Map(named.map((column) => [column.name, column])) }
   }
 
   /** `written`: a name as the parser gives it, qualified or not. Throws InvalidRequestError. */
   find(written: string): JoinColumn {
-    const [found, other] = this.columns.filter(({ side, column }) =>
-      [column.name, this.aliases[side] + QUALIFIER_MARK + column.name].includes(written))
+    const [found, other] = this.#byWritten.get(written) ?? []
     const text = written.split(QUALIFIER_MARK).map(quoteIdentifier).join(".")
     if (found === undefined) {
       throw new InvalidRequestError(
@@ -57,7 +63,7 @@ export class JoinScope {
 
   /** REQUIRES: it is a full name. */
   named(fullName: string): JoinColumn {
-    return this.columns.find((each) => each.fullName === fullName) as JoinColumn
+    return this.columns[this.both.columnByName.get(fullName)?.id ?? -1] as JoinColumn
   }
 
   /** The expression with full names. To the parser `o.id` is a field of a column `o`. Throws InvalidRequestError. */

@@ -123,7 +123,10 @@ function shownColumns(
 ): Pick<ViewJoin, "columns" | "origins" | "apart"> {
   const columns: ColumnDescriptor[] = []
   const origins: ViewJoin["origins"][number][] = []
-  const storedAs = (side: JoinSide, name: string): ColumnDescriptor => sides[side].columns.find((each) => each.name === name) as ColumnDescriptor
+  const byName = (side: JoinSide): ReadonlyMap<string, ColumnDescriptor> =>
+    new Map(sides[side].columns.toReversed().map((column) => [column.name, column]))
+  const named = { left: byName("left"), right: byName("right") }
+  const storedAs = (side: JoinSide, name: string): ColumnDescriptor => named[side].get(name) as ColumnDescriptor
   const show = (side: JoinSide, name: string, changes: Partial<ColumnDescriptor>): ColumnId => {
     const stored = storedAs(side, name)
     origins.push({ shown: columns.length, side, stored: stored.id })

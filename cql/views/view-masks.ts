@@ -11,9 +11,10 @@ type MaskOf = (id: ColumnId) => MaskDescriptor | undefined
 export function withMasksOf(base: TableDescriptor, table: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor
   const ofBase = masksIn(base)
+  const computedById = new Map(view.computed?.map((each) => [each.id, each]))
   const columns = masked(table.columns, (id) => {
     const held = baseColumnOf(view, id) as ColumnId
-    const computed = view.computed?.find((each) => each.id === held)
+    const computed = computedById.get(held)
     return computed === undefined ? ofBase(held) : maskOfComputed(computed.sources, ofBase)
   })
   return { ...table, columns }
@@ -26,8 +27,9 @@ export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor 
     const { join } = table.view
     const sides = { left: table.columns, right: (keyspace.tables.find(({ id }) => id === join.right) as TableDescriptor).columns }
     const joined = [...sides.left, ...sides.right].filter(({ kind, mask }) => kind === "partition_key" && mask !== undefined)
+    const byId = { left: columnsById(sides.left), right: columnsById(sides.right) }
     const masks = new Map(join.origins.map(({ shown, side, stored }) => {
-      const { kind, position, mask } = sides[side].find(({ id }) => id === stored) as ColumnDescriptor
+      const { kind, position, mask } = byId[side].get(stored) as ColumnDescriptor
       return [shown, kind === "partition_key" ? joined.find((column) => column.position === position)?.mask : mask]
     }))
     return { ...table, view: { ...table.view, join: { ...join, columns: masked(join.columns, (id) => masks.get(id)) } } }
@@ -35,8 +37,13 @@ export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor 
   return { ...keyspace, tables }
 }
 
+function columnsById(columns: readonly ColumnDescriptor[]): ReadonlyMap<ColumnId, ColumnDescriptor> {
+  return new Map(columns.map((column) => [column.id, column]))
+}
+
 function masksIn({ columns }: TableDescriptor): MaskOf {
-  return (id) => columns.find((column) => column.id === id)?.mask
+  const masks = new Map(columns.map(({ id, mask }) => [id, mask]))
+  return (id) => masks.get(id)
 }
 
 function maskOfComputed(sources: readonly ColumnId[], maskOf: MaskOf): MaskDescriptor | undefined {

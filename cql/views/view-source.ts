@@ -4,7 +4,7 @@
 // view takes over the expressions and conditions of its parent, so the base table feeds both and neither waits for the other.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
-  ColumnId, ColumnSchema, Computation, ComputedColumn, Schema, TableSchema, ViewDescriptor, ViewFilter,
+  ColumnId, ColumnSchema, ComputedColumn, Schema, TableSchema, ViewDescriptor, ViewFilter,
 } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { FIRST_COMPUTED_ID, baseColumnOf } from "../../data/view-shape.ts"
@@ -19,6 +19,8 @@ export class ViewSource {
   readonly base: TableSchema
   readonly #userFunctions: readonly string[]
   readonly #computed: ComputedColumn[] = []
+  /** By sources and text. */
+  readonly #known = new Map<string, ComputedColumn>()
 
   /** REQUIRES: `from` is a table of the schema, or a view without groups and joins. */
   constructor(from: TableSchema, schema: Schema) {
@@ -78,13 +80,14 @@ export class ViewSource {
 
   #compute(node: Selectable): ColumnSchema {
     const computation = computationOf(node, this.base)
-    const isSame = ({ text, sources }: Computation): boolean => text === computation.text && String(sources) === String(computation.sources)
-    let computed = this.#computed.find(isSame)
+    const name = `${computation.sources.join()} ${computation.text}`
+    let computed = this.#known.get(name)
     if (computed === undefined) {
       // By way of its text, which is what nodes will run: the parser has limits.
       const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
       computed = { id: FIRST_COMPUTED_ID + this.#computed.length, type: isMultiCell(type) ? freeze(type) : type, ...computation }
       this.#computed.push(computed)
+      this.#known.set(name, computed)
     }
     return { id: computed.id, name: "", type: computed.type, kind: "regular", position: -1, reversed: false, hidden: null }
   }

@@ -17,7 +17,7 @@ import { nativeType } from "../../data/types/type-name.ts"
 import type { PriorRead } from "../plan.ts"
 import { assembleCollection, sortByPath } from "../select/select-collections.ts"
 import { ByClustering } from "./by-clustering.ts"
-import { ValueParts } from "../statements/value-parts.ts"
+import { ValueParts } from "../../data/types/value-parts.ts"
 
 export type ExistingCells = Pick<ExistingRow, "cells">
 

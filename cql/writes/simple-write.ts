@@ -71,7 +71,8 @@ export class SimpleWrite {
     this.#statics = statics.length === 0 ? null : columnsOf(statics)
     this.#regulars = writesRow ? columnsOf(regulars) : null
     const terms = [...key, ...clustering, ...operations.map(({ simple }) => simple as CompiledTerm)]
-    this.#checks = terms.filter(({ marker }) => marker >= 0).map(({ marker, receiver: { type } }) => ({ marker, operations: operationsOf(type), form: canonicalFormOf(type) }))
+    this.#checks = terms.filter(({ marker }) => marker >= 0).map(({ marker, receiver: { type } }) => (
+      { marker, operations: operationsOf(type), form: canonicalFormOf(type, table.descriptor.keepsVectors) }))
   }
 
   /** Null when the statement has not the simple form. REQUIRES: the timestamp is the request's and nothing expires. */

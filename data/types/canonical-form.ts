@@ -3,7 +3,8 @@
 //
 // 1. Elements of sets and keys of maps ascend, and no two are equal. Of equal ones the first stays, with the last value.
 // 2. A null in a tuple or user type has the size -1; clients may send any negative one.
-// 3. This holds at every depth, also inside tuples, user types and vectors, which Cassandra leaves as they come.
+// 3. This holds at every depth, also inside tuples and user types, which Cassandra leaves as they come. Vectors stay as
+//    they come, as in Cassandra, in tables with `keepsVectors` (schema.ts).
 //
 // What stays as it comes: numbers with leading zeros (varint, decimal), tuples and user types without their last fields.
 import type { Buffer } from "../../runtime/pure.ts"
@@ -17,33 +18,37 @@ import { compareValues } from "./type-operations.ts"
 /** The value in its one form: the same buffer when it is in it already. REQUIRES: it is valid. */
 export type ToCanonicalForm = (bytes: Buffer) => Buffer
 
-const known = new WeakMap<CqlType, ToCanonicalForm | null>()
+const sortingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
+const keepingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
 
 /** Null when every valid value of the type is in its one form: all native types, and lists and vectors of them. */
-export function canonicalFormOf(type: CqlType): ToCanonicalForm | null {
+export function canonicalFormOf(type: CqlType, keepsVectors: boolean = false): ToCanonicalForm | null {
   if (type.kind === "native") return null
+  const known = keepsVectors ? keepingVectors : sortingVectors
   let form = known.get(type)
   if (form === undefined) {
-    form = build(type)
+    form = type.kind === "vector" && keepsVectors ? null : build(type, (part) => canonicalFormOf(part, keepsVectors))
     known.set(type, form)
   }
   return form
 }
 
-function build(type: Exclude<CqlType, { kind: "native" }>): ToCanonicalForm | null {
+type FormOf = (part: CqlType) => ToCanonicalForm | null
+
+function build(type: Exclude<CqlType, { kind: "native" }>, formOf: FormOf): ToCanonicalForm | null {
   switch (type.kind) {
     case "list":
-      return ofElements(canonicalFormOf(type.element), unpackCollection, (parts) => packCollection(parts.length, parts))
+      return ofElements(formOf(type.element), unpackCollection, (parts) => packCollection(parts.length, parts))
     case "tuple":
-      return ofFields(type.elements.map(canonicalFormOf))
+      return ofFields(type.elements.map(formOf))
     case "udt":
-      return ofFields(type.fields.map((field) => canonicalFormOf(field.type)))
+      return ofFields(type.fields.map((field) => formOf(field.type)))
     case "vector":
-      return ofElements(canonicalFormOf(type.element), (bytes) => unpackVector(type.element, bytes), (parts) => packVector(type.element, parts))
+      return ofElements(formOf(type.element), (bytes) => unpackVector(type.element, bytes), (parts) => packVector(type.element, parts))
     case "set":
-      return ofSet(type.element)
+      return ofSet(type.element, formOf)
     case "map":
-      return ofMap(type.key, type.value)
+      return ofMap(type.key, type.value, formOf)
   }
 }
 
@@ -81,8 +86,8 @@ function formedParts<Part extends Buffer | null>(parts: readonly Part[], forms: 
   return formed.every((part, index) => part === parts[index]) ? parts : formed
 }
 
-function ofSet(element: CqlType): ToCanonicalForm {
-  const form = canonicalFormOf(element)
+function ofSet(element: CqlType, formOf: FormOf): ToCanonicalForm {
+  const form = formOf(element)
   const compare = compareValues(element)
   return (bytes) => {
     if (form === null && ascends(bytes, 1, compare)) return bytes
@@ -91,8 +96,8 @@ function ofSet(element: CqlType): ToCanonicalForm {
   }
 }
 
-function ofMap(key: CqlType, value: CqlType): ToCanonicalForm {
-  const forms = [canonicalFormOf(key), canonicalFormOf(value)]
+function ofMap(key: CqlType, value: CqlType, formOf: FormOf): ToCanonicalForm {
+  const forms = [formOf(key), formOf(value)]
   const isFlat = forms.every((form) => form === null)
   const compare = compareValues(key)
   return (bytes) => {

@@ -1,9 +1,9 @@
-// The parts of a collection or user type, for statements that look into one value many times: `m[1], m[2], ...` or
+// The parts of a collection or user type, for code that looks into one value many times: `m[1], m[2], ...` or
 // `IF l CONTAINS 1 AND l CONTAINS 2 ...`. The value is unpacked once, and sorted once it has been searched often.
-import type { CqlType } from "../../data/cql-type.ts"
-import { unpackCollection } from "../../data/types/collections.ts"
-import { unpackTuple } from "../../data/types/tuples.ts"
-import { compareValues } from "../../data/types/type-operations.ts"
+import type { CqlType } from "../cql-type.ts"
+import { unpackCollection } from "./collections.ts"
+import { unpackTuple } from "./tuples.ts"
+import { compareValues } from "./type-operations.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 
 /** A few passes over the elements cost less than sorting them. */
@@ -26,14 +26,14 @@ export class ValueParts {
   }
 
   /** The position in `parts` of the first one that equals `wanted`, or -1. The stored order need not be sorted. */
-  find(searched: Searched, wanted: Buffer): number {
+  find(searched: Searched, wanted: Uint8Array): number {
     const type = this.#type
     assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
     const stride = type.kind === "map" ? 2 : 1
     const first = searched === "values" ? stride - 1 : 0
     const compare = compareValues(type.kind !== "map" ? type.element : searched === "keys" ? type.key : type.value)
     const parts = this.parts as readonly Buffer[]
-    const order = (at: number, other: Buffer): number => {
+    const order = (at: number, other: Uint8Array): number => {
       const part = parts[at] as Buffer
       return compare(part, 0, part.length, other, 0, other.length)
     }
