@@ -24,38 +24,42 @@ export class RewriteViews {
     this.#model = model
   }
 
-  /** Null: the table cannot have another such view. */
-  create(table: Table): SchemaChange | null {
+  /**
+   * Null: the table cannot have another such view. `isUsual`: the view has the table's rows under one more column, in
+   * the table's order, so that most queries by that column are rewritten.
+   */
+  create(table: Table, isUsual = false): SchemaChange | null {
     const choices = this.#choices
     if (table.isCounter || this.#model.rewriteViewsOf(table).length >= MAX_VIEWS_PER_TABLE) return null
     // A condition on an indexed column is never rewritten.
     const isIndexed = (column: Column): boolean => table.indexes.some((index) => index.column === column)
     const [first, second] = choices.shuffled(scalarColumns(table).filter((column) => !isIndexed(column)))
-    const isFiltered = second !== undefined && choices.chance(25)
+    const isFiltered = !isUsual && second !== undefined && choices.chance(25)
     const operator = choices.one(["=", ...RANGES])
     const filter = isFiltered ? { column: second, operator, value: choices.one(second.pool) } : null
-    const added = [first, isFiltered || choices.chance(75) ? undefined : second].filter((each) => each !== undefined)
-    const key = this.#key(table, added)
-    const hasGroups = choices.chance(40)
+    const hasSecond = !isUsual && !isFiltered && choices.chance(25)
+    const added = [first, hasSecond ? second : undefined].filter((each) => each !== undefined)
+    const key = this.#key(table, added, isUsual)
+    const hasGroups = !isUsual && choices.chance(50)
     const groupKey = choices.chance(50) ? key : choices.one([keyColumns(table), added])
     const view: RewriteView = {
       name: this.#model.name("x"),
       table,
       key: hasGroups ? groupKey.slice(0, choices.between(0, 3)) : key,
-      partitionColumns: choices.chance(75) ? 1 : 2,
+      partitionColumns: isUsual || choices.chance(70) ? 1 : 2,
       filter,
       aggregates: hasGroups ? this.#aggregates(table) : null,
     }
-    const definition = hasGroups ? groupsDefinition(view) : this.#rowsDefinition(view)
+    const definition = hasGroups ? groupsDefinition(view) : this.#rowsDefinition(view, isUsual)
     const text = `CREATE MATERIALIZED VIEW ${view.name} AS ${definition} query_rewrite = true`
     return { text, accepted: () => void this.#model.rewriteViews.push(view) }
   }
 
   /** Mostly a new column before the table's key, as users write it; else any order. */
-  #key(table: Table, added: readonly Column[]): Column[] {
+  #key(table: Table, added: readonly Column[], isUsual: boolean): Column[] {
     const [first, ...others] = added
     const key = [...(first === undefined ? [] : [first]), ...keyColumns(table), ...others]
-    return this.#choices.chance(70) ? key : this.#choices.shuffled(key)
+    return isUsual || this.#choices.chance(50) ? key : this.#choices.shuffled(key)
   }
 
   #aggregates(table: Table): Aggregate[] {
@@ -73,7 +77,7 @@ export class RewriteViews {
   }
 
   /** Up to the last option. */
-  #rowsDefinition(view: RewriteView): string {
+  #rowsDefinition(view: RewriteView, isUsual: boolean): string {
     const choices = this.#choices
     const { table, key, partitionColumns } = view
     const hasAliases = choices.chance(25)
@@ -83,7 +87,7 @@ export class RewriteViews {
     const clustering = key.slice(partitionColumns)
     const primaryKey = [`(${key.slice(0, partitionColumns).map(nameInView).join(", ")})`, ...clustering.map(nameInView)]
     const directions = clustering.map((column) => `${nameInView(column)} ${choices.one(["ASC", "DESC"])}`)
-    const hasOrder = directions.length > 0 && choices.chance(40)
+    const hasOrder = !isUsual && directions.length > 0 && choices.chance(50)
     const order = hasOrder ? ` CLUSTERING ORDER BY (${directions.join(", ")}) AND` : ""
     const from = `FROM ${table.name}${whereOf(view)}`
     return `SELECT ${selectors.join(", ")} ${from} PRIMARY KEY (${primaryKey.join(", ")}) WITH${order}`
@@ -94,7 +98,7 @@ export class RewriteViews {
     const choices = this.#choices
     // Mostly of the table that has the most rows: the views on it are made first.
     const { rewriteViews } = this.#model
-    const view = choices.one(choices.chance(60) ? rewriteViews.slice(0, 2) : rewriteViews)
+    const view = choices.one(choices.chance(60) ? rewriteViews.slice(0, 3) : rewriteViews)
     const { table, aggregates } = view
     const operators = this.#operators(view)
     const partition = columnsOf(table, "partition_key")

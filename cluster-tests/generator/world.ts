@@ -101,8 +101,12 @@ export class World {
     if (this.#choices.profile.hasExtensions !== true) return
     yield* createWideTable(this.#choices, this.#model)
     const wide = this.#model.tables.at(-1) as Table
-    for (const table of [wide, wide, this.#model.tables[0] as Table]) {
-      const change = this.#rewriteViews.create(table)
+    // Rows that the views are built from.
+    for (let count = 0; count < 3; count++) {
+      yield { text: literally(fillPartition(this.#choices, wide)).text, accepted: () => undefined }
+    }
+    for (const [index, table] of [wide, wide, wide, this.#model.tables[0] as Table].entries()) {
+      const change = this.#rewriteViews.create(table, index === 0)
       if (change !== null) yield change
     }
   }
