@@ -2,6 +2,7 @@
 import { numericName } from "../../cql/functions/numbers.ts"
 import { referencesDuration } from "../../cql/schema/types.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
+import { typeName } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, LITERAL, cql, join, write } from "./fragment.ts"
@@ -105,7 +106,9 @@ export class RewriteViews {
     const isOrdered = partition.every((column) => ["=", "IN"].includes(operators.get(column) ?? ""))
     const relations = [...operators].map(([column, operator]) => this.#relation(view, column, operator))
     const where = relations.length === 0 ? [] : cql` WHERE ${join(choices.shuffled(relations), " AND ")}`
-    const filtering = choices.chance(85) ? " ALLOW FILTERING" : ""
+    // A boolean partition key misses a true that is not the byte 1. Only a query that the table refuses may read it.
+    const hasBooleanKey = view.key.some(({ type }) => typeName(type) === "boolean")
+    const filtering = hasBooleanKey || choices.chance(85) ? " ALLOW FILTERING" : ""
     const common = { table, isOrdered, isUnpaged: false }
     if (aggregates !== null) {
       const grouped = view.key

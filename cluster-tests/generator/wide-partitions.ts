@@ -11,7 +11,9 @@ import { number } from "./writes.ts"
 
 const KEY_TYPES = ["int", "text", "bigint"] as const
 const RARE_KEY_TYPES = ["smallint", "timestamp", "timeuuid", "varint", "double", "decimal"] as const
-const VALUE_TYPES = ["int", "int", "int", "text", "bigint", "boolean", "decimal", "date"] as const
+const VALUE_TYPES = [
+  "int", "int", "int", "int", "text", "text", "bigint", "date", "boolean", "decimal",
+] as const
 
 /** A table of native types, and an index on one of its regular columns. */
 export function* createWideTable(choices: Choices, model: Model): Generator<SchemaChange> {

@@ -5,9 +5,10 @@
 // CQL defines the order of rows within a partition, and of the partitions that a query names. It does not define the
 // order of the partitions of a scan, so that order may change.
 import type { ColumnId, ColumnSchema, ViewDescriptor } from "../../data/schema.ts"
+import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { SelectDefinition } from "../select/select-definition.ts"
-import { type Query, hasEqualForms, isEquality } from "./query-on-view.ts"
+import { type Query, isEquality } from "./query-on-view.ts"
 
 /** The types whose values are always short enough for a key. */
 const SHORT_TYPES: ReadonlySet<string> = new Set([
@@ -66,8 +67,11 @@ function namesSamePartitions(pair: PlanPair): boolean {
 /** Keys such as 1.5 and 1.50 are equal, and the view may show, sort or group another of them than the table. */
 function keepsKeyBytes(pair: PlanPair): boolean {
   const hasGroups = pair.onView.table.view?.groups !== undefined
-  return keyParts(pair).every(({ inTable }) =>
-    !hasEqualForms(inTable.type) || (inTable.kind === "regular" && !hasGroups))
+  return keyParts(pair).every(({ inView, inTable }) => {
+    // A regular column keeps its bytes in the clustering of a view of rows, where it is compared by value.
+    const isKept = inTable.kind === "regular" && inView.kind === "clustering" && !hasGroups
+    return isKept || keyFormOf(inTable.type) === null
+  })
 }
 
 /** The view lacks a row whose value is too long for a key. A range could match such a row; a short value cannot. */
