@@ -335,11 +335,13 @@ export class Store implements LocalStore {
     this.#idleRuns.push(run)
   }
 
-  /** The other shares of a long read, each in a turn of its own: others are served in between. */
+  /**
+   * The other shares of a long read, each in a turn of its own: others are served in between. The run is not used
+   * again: any number may be under way, and each keeps its largest row alive.
+   */
   async #runOn(run: ReadRun, command: ReadCommand): Promise<void> {
     do await turnEnd(this.#state.clock)
     while (!this.#runShare(run, command))
-    this.#idleRuns.push(run)
   }
 
   /** False: there is more. A run that fails is not used again. */
