@@ -20,6 +20,7 @@ import { run as ingest } from "../../storage/jobs/ingest.ts"
 import { run as digest } from "../../storage/read/digest-job.ts"
 import { SimulatedCluster } from "../cluster.ts"
 import type { Plan } from "./plan.ts"
+import { drawSizes } from "../shrunken-sizes.ts"
 
 /** Small, so that a full disk soon refuses writes and a disk copy is cheap. */
 export const SEGMENT_BYTES = 16 << 10
@@ -74,6 +75,7 @@ export class Fleet {
     this.#events = events
     this.cluster = new SimulatedCluster({
       seed: plan.seed, nodes: plan.nodes, simulation: { bodies: { flush, ingest, compact, digest } },
+      sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
       metadataLagMs: 20, owedPerEvent: 1, storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
       warned: (id, line) => events.logged(`node${id}`, line),
       configure: (id) => this.#configOf(this.#machine(id)), ports: (ports, process) => this.#portsOf(ports, process),
