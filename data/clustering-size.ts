@@ -4,7 +4,8 @@
 //   in the header of an item (row-format.ts)   u24 at offset 5
 //   elsewhere, in front of the clustering      u16 size; or u16 1, then u32 size. No clustering has one byte.
 //
-// Releases below the feature level `viewRules` read only the u16, so longer clusterings are refused while one is a member.
+// Releases below the feature level `viewRules` read only the u16, so longer clusterings are refused while one is a
+// member.
 import { type ByteReader, type ByteWriter, readUint16, readUint32, writeUint16 } from "./bytes.ts"
 
 /** The longest encoded clustering that every release can read. */

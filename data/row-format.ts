@@ -41,8 +41,8 @@
 //
 // Canonical: equal rows have equal bytes. A row that can be SIMPLE must be; ids ascend; nothing is said twice.
 //
-// Versions: the container's version covers this layout. 1: this one. Early builds know no long paths, and wrote none. Releases
-// that know no clusterings above 65,535 bytes wrote 0 at offset 5.
+// Versions: the container's version covers this layout. 1: this one. Early builds know no long paths, and wrote none.
+// Releases that know no clusterings above 65,535 bytes wrote 0 at offset 5.
 //
 // What is bad about it: a row of one cell has 20 bytes before its first value; the column ids are repeated in each row; a
 // general row must be walked to find one cell.

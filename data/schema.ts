@@ -236,8 +236,8 @@ export interface TableDescriptor {
   /** WITH COMPACT STORAGE. Absent: without. */
   readonly compact?: true
   /**
-   * Sets and maps inside vectors are stored as the client bound them. Absent: the table has no such column, or it had one
-   * under a release that sorted them, and keeps sorting so that its rows are found by the same bound values.
+   * Sets and maps inside vectors are stored as the client bound them. Absent: the table has no such column, or it had
+   * one under a release that sorted them, and keeps sorting so that its rows are found by the same bound values.
    */
   readonly keepsVectors?: true
   /** Its secondary indexes, by name; none when missing. */

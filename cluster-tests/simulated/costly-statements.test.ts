@@ -54,7 +54,8 @@ test("thousands of conditions on one collection are each tested", async () => {
 test("tables gain, rename and lose thousands of columns in single statements", async () => {
   const names = (prefix: string): string[] => Array.from({ length: 2000 }, (_, index) => prefix + (1000 + index))
   const [keys, values] = [names("c"), names("v")]
-  await ask(`CREATE TABLE ks.many (k int, ${keys.map((name) => `${name} int`).join()}, PRIMARY KEY (k, ${keys.join()}))`)
+  await ask(`CREATE TABLE ks.many (k int, ${keys.map((name) => `${name} int`).join()},
+    PRIMARY KEY (k, ${keys.join()}))`)
   await ask(`ALTER TABLE ks.many ADD (${values.map((name) => `${name} int`).join()})`)
   await ask(`ALTER TABLE ks.many DROP (${values.slice(1).join()})`)
   await ask(`ALTER TABLE ks.many RENAME ${keys.map((name) => `${name} TO x${name}`).join(" AND ")} AND xc1000 TO c1001`)

@@ -36,7 +36,8 @@ test("a view that an older release has known keeps its limit for keys", async ()
   await beforeUpgrade(() => ask(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.base
     WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (k, v)`))
   await ask("ALTER TABLE ks.base ADD n int")
-  await expect(ask(`INSERT INTO ks.base (k, v) VALUES (1, '${"x".repeat(65_532)}')`)).rejects.toThrow("of 65536 is longer")
+  const insert = `INSERT INTO ks.base (k, v) VALUES (1, '${"x".repeat(65_532)}')`
+  await expect(ask(insert)).rejects.toThrow("of 65536 is longer")
 })
 
 /** A vector<set<int>, 1>. */

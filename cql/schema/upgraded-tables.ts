@@ -1,5 +1,5 @@
-// Records in a table's descriptor that it may hold values which releases before the feature level `viewRules` would treat
-// otherwise. A table gets such a mark only while it cannot have rows that were stored the earlier way.
+// Records in a table's descriptor that it may hold values which releases before the feature level `viewRules` would
+// treat otherwise. A table gets such a mark only while it cannot have rows that were stored the earlier way.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"

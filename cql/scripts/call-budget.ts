@@ -1,8 +1,9 @@
 // The time that the function calls of one row or one write may take together, and the meter that enforces it.
 //
-// The engine asks for fuel after every FUEL_PER_CHECK units of work, wherever it is: in a body, in a built-in function or
-// in the regular expression matcher (runtime/real/wasm-meter.ts). `refuel` throws when the budget is used up by the clock
-// or by the count of units. The count makes the limit deterministic in the simulator, whose clock stands still meanwhile.
+// The engine asks for fuel after every FUEL_PER_CHECK units of work, wherever it is: in a body, in a built-in function
+// or in the regular expression matcher (runtime/real/wasm-meter.ts). `refuel` throws when the budget is used up by the
+// clock or by the count of units. The count makes the limit deterministic in the simulator, whose clock stands still
+// meanwhile.
 import { ScriptError } from "./script-host.ts"
 
 /** About 0.1 ms of work. */

@@ -1,8 +1,8 @@
 // The JavaScript that every sandbox runs before the body of a function. It is a text: nothing of it runs in Node.js.
 //
 // 1. Tames what could make two runs differ: Math.random and everything that would read the clock throws.
-// 2. Refuses at once some built-in calls that could only time out: array methods on lengths above a million, searches of
-//    a long text in a long text.
+// 2. Refuses at once some built-in calls that could only time out: array methods on lengths above a million, searches
+//    of a long text in a long text.
 // 3. Freezes every built-in object, so that a body can keep nothing from one call to the next. Properties that programs
 //    like to set on their own objects (toString, name, message) stay settable there.
 // 4. Gives `Decimal` to bodies, and to the host a function `make(argumentShapes, returnShape, body)` that wraps the body:

@@ -91,7 +91,7 @@ describe("a body cannot", () => {
     ["work out a million bits", "return (3n ** 600000n).toString().length", "ran longer than 20ms"],
     ["run for ever in what it throws", "throw { toJSON() { for (;;); } }", "ran longer than 20ms"],
     ["keep a value on a method", "({}).toString.n = 1", "TypeError: object is not extensible"],
-    ["keep a value on an iterator's prototype", "Object.getPrototypeOf([].values().drop(1)).n = 1", "TypeError: object is not extensible"],
+    ["keep one on a prototype", "[].values().drop(1).__proto__.n = 1", "TypeError: object is not extensible"],
     ["measure the free memory", "try { new Uint8Array(1e8) } catch { return 1 }", "InternalError: out of memory"],
     ["catch that it was stopped", "for (;;) try { for (;;); } catch { }", "ran longer than 20ms"],
     ["loop where nobody looks", "return [].indexOf.call({ length: 1e12 }, 1)", "RangeError: arrays of more than 1000000 elements cannot be worked on"],
@@ -117,7 +117,8 @@ test("a loop of slow library calls in Java is stopped", () => {
 test("every object that two calls can share is frozen", () => {
   const body = `
     const own = [function* () {}, async function* () {}, async () => {}, [].values(), [].values().flatMap(Array), /a/,
-      Iterator.from({ next() {} }), "a".matchAll(/a/g), new Map().keys(), new Set().keys(), arguments, new Uint8Array(1)]
+      Iterator.from({ next() {} }), "a".matchAll(/a/g), new Map().keys(), new Set().keys(), arguments,
+      new Uint8Array(1)]
     const found = new Set([globalThis, ...own.map(Object.getPrototypeOf)])
     const add = (value) => { if (Object(value) === value) found.add(value) }
     for (const object of found) {

@@ -1,7 +1,7 @@
 // How many rows a SELECT reads at once when each may take long: those that call user-defined functions, or look at every text
 // with an analyzer. Between two commands others are served, so a command is to take some milliseconds. It begins with few rows
-// and asks for more as long as they come fast. A command whose rows turn slow is cut short, and a page whose functions are
-// slow for very many rows fails.
+// and asks for more as long as they come fast. A command whose rows turn slow is cut short, and a page whose functions
+// are slow for very many rows fails.
 import { FunctionFailureError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 

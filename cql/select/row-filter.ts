@@ -54,7 +54,8 @@ export function compileFilter(restriction: Restriction, slotOf: (column: ColumnS
       }
     case "in":
       return (values) => {
-        const tuples = new SortedTuples(restriction.tuples(values, true).map(own), operands.map(({ compare }) => compare))
+        const comparators = operands.map(({ compare }) => compare)
+        const tuples = new SortedTuples(restriction.tuples(values, true).map(own), comparators)
         return (row) => tuples.search((tuple) => compareRow(row, operands, tuple)) >= 0
       }
     case "slice":

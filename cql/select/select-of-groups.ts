@@ -98,7 +98,8 @@ function groupFilters(
   if (asked.where.length === 0) return []
   if (asked.distinct) throw new InvalidRequestError(DISTINCT_WHERE)
   const { filters, conditions } = compileWhere(shown, asked.where, asked, { ...context, table: shown })
-  return [...filters.map((filter) => compileFilter(filter, slotOf)), ...compileConditions(conditions, slotOf, () => null)]
+  const compiled = filters.map((filter) => compileFilter(filter, slotOf))
+  return [...compiled, ...compileConditions(conditions, slotOf, () => null)]
 }
 
 function selectorOf(column: ColumnSchema): Selector {

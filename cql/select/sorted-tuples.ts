@@ -1,4 +1,5 @@
-// The values that a filter looks for, sorted so that each row or element costs a binary search instead of a pass over all.
+// The values that a filter looks for, sorted so that each row or element costs a binary search instead of a pass over
+// all.
 import type { ValueComparator } from "../../data/types/operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 

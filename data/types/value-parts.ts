@@ -41,8 +41,9 @@ export class ValueParts {
       for (let at = first; at < parts.length; at += stride) if (order(at, wanted) === 0) return at
       return -1
     }
-    const sorted = (this.#sorted[searched] ??= Array.from({ length: parts.length / stride }, (_, i) => first + i * stride)
-      .sort((a, b) => order(a, parts[b] as Buffer)))
+    this.#sorted[searched] ??= Array.from({ length: parts.length / stride }, (_, index) => first + index * stride)
+      .sort((a, b) => order(a, parts[b] as Buffer))
+    const sorted = this.#sorted[searched]
     let low = 0
     for (let high = sorted.length; low < high; ) {
       const middle = (low + high) >>> 1

@@ -1,11 +1,12 @@
 // Rewrites a WebAssembly binary so that the host can stop it anywhere, on the same thread.
 //
 // The rewritten module has a fuel counter. Every function call and every iteration of a loop takes one unit, and a bulk
-// memory instruction takes one more for each 32 bytes. When the counter is negative the module calls the imported function
-// `meter.refuel`, which returns the next amount of fuel or throws. An exception unwinds the whole WebAssembly stack and
-// leaves the instance's memory in an unknown state.
+// memory instruction takes one more for each 32 bytes. When the counter is negative the module calls the imported
+// function `meter.refuel`, which returns the next amount of fuel or throws. An exception unwinds the whole WebAssembly
+// stack and leaves the instance's memory in an unknown state.
 //
-// INVARIANT: the work between two calls of `refuel` is bounded, because code without loops and calls runs straight to its end.
+// INVARIANT: the work between two calls of `refuel` is bounded, because code without loops and calls runs straight to
+// its end.
 //
 // The new import shifts the index of every function that the module defines by one, so the sections that name functions
 // are rewritten too. Only the features that the QuickJS build uses are understood; anything else fails an assertion.
