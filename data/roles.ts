@@ -88,13 +88,14 @@ export function withoutResources(descriptor: RolesDescriptor, isGone: (resource:
 /** The role, those granted to it, those granted to these, ... */
 export function rolesOf(descriptor: RolesDescriptor, name: string): RoleDescriptor[] {
   const found = new Map<string, RoleDescriptor>()
-  const add = (next: string): void => {
+  // Depth first, without recursion: a chain of grants has no limit.
+  const pending = [name]
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     const role = found.has(next) ? null : findRole(descriptor, next)
-    if (role === null) return
+    if (role === null) continue
     found.set(next, role)
-    for (const granted of role.memberOf) add(granted)
+    for (const granted of role.memberOf.toReversed()) pending.push(granted)
   }
-  add(name)
   return [...found.values()]
 }
 

@@ -15,6 +15,7 @@ import {
 } from "./parse-types-and-functions.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
+import { checkTreeDepth } from "./tree-depth.ts"
 
 /** Parses one statement, with or without a semicolon behind it. Throws SyntaxError. */
 export function parseStatement(text: string): Statement {
@@ -26,6 +27,7 @@ export function parseCounted(text: string): { readonly statement: Statement; rea
   const stream = new TokenStream(text)
   const statement = parseAny(stream)
   stream.expectEnd()
+  if (stream.hasManyLinks) checkTreeDepth(statement)
   return { statement, tokenCount: stream.count }
 }
 

@@ -19,6 +19,7 @@ export class TokenStream {
   #markers = 0
   #depth = 0
   #links = 0
+  #totalLinks = 0
 
   constructor(source: string) {
     this.#tokens = tokenize(source)
@@ -149,7 +150,7 @@ export class TokenStream {
 
   /** Around everything that may contain itself. */
   enter(): void {
-    if (++this.#depth > DEEPEST) throw this.noAlternative()
+    if (++this.#depth > DEEPEST) throw this.#tooDeep(`at most ${DEEPEST} levels are allowed`)
   }
   leave(): void {
     this.#depth--
@@ -157,11 +158,20 @@ export class TokenStream {
 
   /** Before each further link of a chain: an operand behind an operator, a field or an element of what stands before it. */
   link(): void {
-    if (++this.#links > MOST_LINKS) throw this.noAlternative()
+    this.#totalLinks++
+    if (++this.#links > MOST_LINKS) throw this.#tooDeep(`at most ${MOST_LINKS} operators may follow each other`)
   }
   /** At the end of a chain of so many. */
   unlink(count: number): void {
     this.#links -= count
+  }
+
+  /** Whether chains inside each other could make the tree deeper than a single chain may be. */
+  get hasManyLinks(): boolean {
+    return this.#totalLinks > MOST_LINKS
+  }
+  #tooDeep(limit: string): SyntaxError {
+    return syntaxError(this.#tokens, this.#at, (token) => `the statement is nested too deeply at '${token}': ${limit}`)
   }
 
   expectEnd(): void {

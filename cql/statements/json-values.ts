@@ -28,10 +28,14 @@ class JsonNumber {
   }
 }
 
+const MAX_DEPTH = 1000
+
 export type JsonValue = null | boolean | string | JsonNumber | readonly JsonValue[] | ReadonlyMap<string, JsonValue>
 
 /** Throws the built-in SyntaxError. What follows the first value is not looked at. */
 export function parseJson(text: string): JsonValue {
+  // Reviving and encoding recurse, so the depth is checked first.
+  if (text.length > MAX_DEPTH) endOfFirst(text)
   try {
     return parseWhole(text)
   } catch (error) {
@@ -41,7 +45,10 @@ export function parseJson(text: string): JsonValue {
   }
 }
 
-/** Where the object or array ends that the text begins with; -1: it begins with neither, or has no end. */
+/**
+ * Where the object or array ends that the text begins with; -1: it begins with neither, or has no end. Throws the
+ * built-in SyntaxError when it is nested too deeply.
+ */
 function endOfFirst(text: string): number {
   const start = text.search(/\S/)
   if (text[start] !== "{" && text[start] !== "[") return -1
@@ -53,6 +60,7 @@ function endOfFirst(text: string): number {
     else if (isString) at += letter === "\\" ? 1 : 0
     else if (letter === "{" || letter === "[") depth++
     else if ((letter === "}" || letter === "]") && --depth === 0) return at + 1
+    if (depth > MAX_DEPTH) throw new SyntaxError(`Document nesting depth exceeds the maximum allowed (${MAX_DEPTH})`)
   }
   return -1
 }

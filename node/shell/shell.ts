@@ -28,7 +28,12 @@ interface Session {
   readonly port: number
   consistency: number
   hasFailed: boolean
+  /** How many SOURCE commands are running. */
+  sourceDepth: number
 }
+
+/** A file that sources itself would otherwise never end. */
+const MAX_SOURCE_DEPTH = 100
 
 /** Resolves with the exit code. */
 export async function runShell(words: readonly string[]): Promise<number> {
@@ -68,7 +73,7 @@ async function connect(host: string, port: number, { username, password, keyspac
   })
   try {
     await client.connect()
-    return { client, host, port, consistency: types.consistencies.one, hasFailed: false }
+    return { client, host, port, consistency: types.consistencies.one, hasFailed: false, sourceDepth: 0 }
   } catch (error) {
     const inner = Object.values((error as { innerErrors?: Record<string, Error> }).innerErrors ?? {})[0]
     process.stderr.write(`Connection error: ('Unable to connect to any servers', {'${host}:${port}': ${(inner ?? (error as Error)).message}})\n`)
@@ -85,6 +90,18 @@ function readScript(path: string): string {
 async function runScript(session: Session, script: string): Promise<void> {
   const { statements, rest } = splitStatements(script)
   for (const statement of rest === "" ? statements : [...statements, rest]) if (!(await runStatement(session, statement))) return
+}
+
+async function runSource(session: Session, path: string): Promise<void> {
+  if (session.sourceDepth === MAX_SOURCE_DEPTH) {
+    throw new Error(`SOURCE '${path}' is nested more than ${MAX_SOURCE_DEPTH} levels deep: does a file source itself?`)
+  }
+  session.sourceDepth++
+  try {
+    await runScript(session, readScript(path))
+  } finally {
+    session.sourceDepth--
+  }
 }
 
 async function runInput(session: Session): Promise<void> {
@@ -124,7 +141,7 @@ async function runOne(session: Session, statement: string): Promise<void> {
     session.consistency = level
     return say(`Consistency level set to ${second.toUpperCase()}.`)
   }
-  if (first === "source") return runScript(session, readScript(statement.slice(first.length).trim().replace(/^'(.*)'$/, "$1")))
+  if (first === "source") return runSource(session, statement.slice(first.length).trim().replace(/^'(.*)'$/, "$1"))
   if (first === "show" && second === "host") return say(`Connected at ${session.host}:${session.port}.`)
   const result = await session.client.execute(statement, [], { consistency: session.consistency, fetchSize: 0 })
   for (const warning of result.info.warnings ?? []) process.stderr.write(`\nWarnings :\n${warning}\n\n`)

@@ -1,0 +1,58 @@
+// Input whose depth would overflow the stack is refused with an error that says so.
+import { beforeAll, expect, test } from "vitest"
+import { testSchema } from "../../coordinator/testing.ts"
+import { ERROR_CODE } from "../../cql/errors.ts"
+import { type RolesDescriptor, rolesOf } from "../../data/roles.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientResult } from "../../simulation/simulated-client.ts"
+
+let query: (text: string) => Promise<ClientResult>
+
+/** `levels` calls inside each other, each around a chain of `links` additions. */
+const chains = (first: string, levels: number, links: number): string =>
+  "abs(".repeat(levels) + first + `${" + 1".repeat(links)})`.repeat(levels)
+
+beforeAll(async () => {
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1) })
+  query = (text) => cluster.wait(cluster.client(1).query(text))
+  await query("CREATE TABLE ks.deep (k int PRIMARY KEY, v int, l list<int>)")
+})
+
+test.each([
+  ["chains in a term", `INSERT INTO ks.deep (k, v) VALUES (1, ${chains("(int) 1", 60, 100)})`],
+  ["chains in a selection", `SELECT ${chains("v", 60, 100)} FROM ks.deep`],
+  ["chains in a view", `CREATE MATERIALIZED VIEW ks.e AS SELECT k, v, ${chains("v", 60, 100)} AS e FROM ks.deep
+    PRIMARY KEY (v, k)`],
+  ["one long chain", `SELECT ${chains("v", 1, 5000)} FROM ks.deep`],
+  ["brackets", `SELECT ${"(".repeat(5000)}v${")".repeat(5000)} FROM ks.deep`],
+])("%s", async (_, text) => {
+  const message: unknown = expect.stringContaining("nested too deeply")
+  await expect(query(text)).rejects.toMatchObject({ code: ERROR_CODE.syntax, message })
+})
+
+test("expressions just below the limit are evaluated", async () => {
+  await query(`INSERT INTO ks.deep (k, v) VALUES (1, ${chains("(int) 0", 2, 540)})`)
+  const { rows } = await query(`SELECT ${chains("v", 2, 540)} FROM ks.deep`)
+  expect(rows[0]![0]!.readInt32BE()).toBe(4 * 540)
+})
+
+test("JSON", async () => {
+  const deep = "[".repeat(30_000) + "]".repeat(30_000)
+  await expect(query(`INSERT INTO ks.deep JSON '{"k": 1, "l": ${deep}}'`)).rejects.toThrow("nesting depth exceeds")
+  await expect(query(`INSERT INTO ks.deep (k, l) VALUES (1, from_json('${deep}'))`)).rejects.toThrow("nesting depth")
+})
+
+test("user types inside each other, from whichever end they grow", async () => {
+  const around = (inner: string): string => `frozen<${"tuple<".repeat(120)}${inner}${">".repeat(120)}>`
+  await query("CREATE TYPE ks.u0 (a int)")
+  await query(`CREATE TYPE ks.u1 (a ${around("u0")})`)
+  for (const text of [`CREATE TYPE ks.u2 (a ${around("u1")})`, `ALTER TYPE ks.u0 ADD b ${around("int")}`]) {
+    await expect(query(text)).rejects.toThrow("more than 200 levels deep")
+  }
+})
+
+test("a long chain of granted roles is followed to its end", () => {
+  const names = Array.from({ length: 15_000 }, (_, index) => String(index).padStart(5, "0"))
+  const roles = names.map((name, index) => ({ name, memberOf: names.slice(index + 1, index + 2) }))
+  expect(rolesOf({ roles } as unknown as RolesDescriptor, "00000").length).toBe(names.length)
+})
