@@ -283,7 +283,19 @@ class UpdateDerivation {
 
   #isWritten(clustering: Uint8Array): boolean {
     const { compareClustering } = this.#table.schema
-    return this.#update.rows.some((row) => !row.isStatic && compareClustering(row.clustering, 0, row.clustering.length, clustering, 0, clustering.length) === 0)
+    // An update has its static row first, and the others in clustering order.
+    const { rows } = this.#update
+    let low = rows[0]?.isStatic === true ? 1 : 0
+    let high = rows.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      const written = (rows[middle] as Row).clustering
+      const order = compareClustering(written, 0, written.length, clustering, 0, clustering.length)
+      if (order === 0) return true
+      if (order < 0) low = middle + 1
+      else high = middle
+    }
+    return false
   }
 
   #open(slices: readonly ClusteringSlice[]): void {
