@@ -13,6 +13,7 @@
 //
 // A failure names the knobs, so that one can be turned at a time until it is clear which matters.
 import type { CommitLogSync } from "../storage/log/commit-log.ts"
+import type { StoreOptions } from "../storage/tables/store-options.ts"
 import type { Random } from "../runtime/random.ts"
 import type { LinkConditions } from "../runtime/simulated/simulated-network.ts"
 import { SimulatedRandom } from "../runtime/simulated/simulated-random.ts"
@@ -49,6 +50,8 @@ export interface Knobs {
   readonly repairEverySeconds: number
   /** Of internal pages, chunks and batches: see shrunken-sizes.ts. */
   readonly sizes: SizesMode
+  /** `slow`: the store waits for each block that is not in its small cache, so requests outlive their buffers. */
+  readonly diskReads: "fast" | "slow"
 }
 
 /** For tests that ask for answers, not for what faults do: every request is answered in time. */
@@ -58,8 +61,11 @@ export const PATIENT: Partial<Knobs> = { lostPerMille: 0, linkDelayMs: 0.5, disk
 export const CALM_KNOBS: Knobs = {
   nodes: 3, dataCenters: 1, racks: 1, copies: 3, sync: "periodic", segmentBytes: 256 << 10, skewMs: 0, linkDelayMs: 0.5,
   lostPerMille: 0, twicePerMille: 0, diskStallMs: 0, linkStallMs: 0, stallEveryMs: 10_000, unansweredBytes: 32 << 20,
-  repairEverySeconds: 0, sizes: "production",
+  repairEverySeconds: 0, sizes: "production", diskReads: "fast",
 }
+
+/** Store options that send reads of SSTables down the path for a slow disk. */
+export const SLOW_DISK: Partial<StoreOptions> = { alwaysWaitForDisk: true, blockCacheBytes: 1 }
 
 /** Knobs that are whole numbers: the least and the greatest. */
 const WHOLE_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
@@ -85,6 +91,7 @@ const CHOICES: { readonly [Name in keyof Knobs]: readonly Knobs[Name][] } = {
   unansweredBytes: [32 << 20, 32 << 20, 32 << 20, 12_000],
   repairEverySeconds: [0, 0, 0, 1, 10],
   sizes: ["production", "mixed", "mixed", "small"],
+  diskReads: ["fast", "slow"],
 }
 
 export class Environment {
@@ -131,7 +138,10 @@ export class Environment {
     return {
       sizes: drawSizes(this.seed, knobs.sizes), ...options, seed: this.seed, nodes: knobs.nodes,
       simulation: { maxSkewMs: knobs.skewMs, ...options.simulation },
-      storeOptions: { commitlogSync: knobs.sync, commitlogSegmentBytes: knobs.segmentBytes, ...options.storeOptions },
+      storeOptions: {
+        commitlogSync: knobs.sync, commitlogSegmentBytes: knobs.segmentBytes,
+        ...(knobs.diskReads === "slow" ? SLOW_DISK : {}), ...options.storeOptions,
+      },
       configure: (node) => {
         const place = Math.floor((node - 1) / knobs.dataCenters)
         return { ...options.configure?.(node), ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }), maxUnansweredBytes: knobs.unansweredBytes, dataCenter: `dc${((node - 1) % knobs.dataCenters) + 1}`, rack: `rack${(place % knobs.racks) + 1}` }

@@ -2,9 +2,8 @@
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { lending } from "../../simulation/borrowed-buffers.ts"
+import { SLOW_DISK } from "../../simulation/environment.ts"
 import { rowsOf, run, startMembers } from "./members.ts"
-
-const SLOW_DISK = { alwaysWaitForDisk: true }
 
 test("a loan overwrites its copies, and not the originals", () => {
   const original = { parts: [{ bytes: Buffer.of(1, 2) }] }
