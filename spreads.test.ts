@@ -7,10 +7,9 @@ import { parseSync } from "rolldown/utils"
 import { expect, test } from "vitest"
 
 const PRODUCTION_FOLDERS = ["coordinator", "cql", "data", "node", "runtime", "simulation", "storage"]
-/** Files whose remaining spreads are bounded by the schema or the cluster's size. */
+/** Files that only pass on the arguments of another call. */
 const EXEMPT = new Set([
-  "cql/scripts/sandbox.ts", "cql/select/select-where.ts", "node/wire-members.ts", "runtime/real/faulty-disk.ts",
-  "runtime/simulated/ambient.ts", "simulation/embedded/cluster-thread.ts",
+  "runtime/real/faulty-disk.ts", "runtime/simulated/ambient.ts", "simulation/embedded/cluster-thread.ts",
 ])
 
 interface SyntaxNode {

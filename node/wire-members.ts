@@ -1,4 +1,5 @@
 // Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is off.
+import { minOf } from "../data/arrays.ts"
 import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../coordinator/cluster/features.ts"
 import { CLOCK_ERROR_SECONDS } from "../coordinator/repair/digest-exchange.ts"
@@ -119,7 +120,7 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     const checkable = peers().filter((node) => featureLevelOf(node) !== FEATURE_LEVEL.none)
     const skews = checkable.flatMap((node) => clockSkew.skewMs(node) ?? [])
     if (checkable.length > 0 && skews.length === 0 && clock.monotonicMs() - startedMs < UNCHECKED_CLOCK_MS) return Infinity
-    const seconds = -Math.min(0, ...skews) / 1000
+    const seconds = -minOf(skews, 0) / 1000
     return seconds > CLOCK_ERROR_SECONDS ? Math.ceil(seconds) : 0
   }
   const parts: MemberParts = {

@@ -19,7 +19,7 @@ export function testGoldens(nodes: number): void {
         const { cluster, hasViewExtensions } = file
         const backEnd = await SimulatedBackEnd.start({
           seed: 1, nodes, replicationFactor: cluster?.replicationFactor ?? nodes, flushAfterWrites, hasViewExtensions,
-          logins: cluster?.logins === true,
+          logins: cluster?.logins === true, slowDisk: flushAfterWrites && nodes > 1,
           sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),
         })
         const outputs = (await runGoldenFile(file, backEnd)).map(outputOf)

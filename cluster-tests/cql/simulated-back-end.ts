@@ -9,6 +9,7 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SLOW_DISK } from "../../simulation/environment.ts"
 import type { AnswerText } from "../../simulation/client/answer-text.ts"
 import { CqlClient, type Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd, FaultCommands } from "./golden-run.ts"
@@ -27,6 +28,8 @@ export interface SimulatedBackEndOptions {
   readonly hasViewExtensions?: boolean
   /** Of internal pages, chunks and batches; unset: as in production. See simulation/shrunken-sizes.ts. */
   readonly sizes?: InternalSizes
+  /** Reads of SSTables take the path for a slow disk. */
+  readonly slowDisk?: boolean
   /** Clients log in, and may do what they were granted. */
   readonly logins?: boolean
   /** Gets what nodes log as errors; unset: that fails the run. */
@@ -63,7 +66,10 @@ export class SimulatedBackEnd implements BackEnd {
     const { seed, nodes, onError, hasViewExtensions = false, logins = false, sizes = DEFAULT_SIZES } = options
     const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "cassandra", hashRounds: 4 }
     const configure = (): Partial<NodeConfig> => ({ hasViewExtensions, sizes, ...(logins ? { security } : {}) })
-    const cluster = await SimulatedCluster.start({ seed, nodes, simulation: { bodies: { flush, ingest, compact, password } }, configure, ...(onError === undefined ? {} : { onError }) })
+    const cluster = await SimulatedCluster.start({
+      seed, nodes, simulation: { bodies: { flush, ingest, compact, password } }, configure,
+      storeOptions: options.slowDisk === true ? SLOW_DISK : {}, ...(onError === undefined ? {} : { onError }),
+    })
     return new SimulatedBackEnd(cluster, options)
   }
 

@@ -12,6 +12,7 @@
 // INVARIANT: no call can observe another: the globals are frozen, and a body is called without `this`.
 // Bodies run on the main thread, one after the other, as everything that answers requests does.
 import type { QuickJSContext, QuickJSHandle, QuickJSWASMModule } from "quickjs-emscripten-core"
+import { pushAll } from "../../data/arrays.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { JAVA_RUNTIME } from "../java/runtime.ts"
@@ -175,7 +176,7 @@ class LoadedScript {
     })
     const handles = wires.map((wire, index) => handleOf(context, wire, this.#isPlain[index] as boolean))
     try {
-      return take(context, context.callFunction(call, context.undefined, ...handles))
+      return take(context, context.callFunction(call, context.undefined, handles))
     } finally {
       for (const handle of handles) handle.dispose()
     }
@@ -200,7 +201,7 @@ class LoadedScript {
     const own = [context.newString(describeFunction(this.#definition, isEncoded(shapeOf(this.#definition.returnType))))]
     try {
       own.push(evaluated(context, code))
-      return take(context, context.callFunction(make, context.undefined, ...own), (handle) => handle)
+      return take(context, context.callFunction(make, context.undefined, own), (handle) => handle)
     } finally {
       for (const handle of own) handle.dispose()
     }
@@ -215,9 +216,9 @@ class LoadedScript {
     for (const wrapped of [code, `({ body(${parameters}) { "use strict"; ${body}\n} })`]) take(context, context.evalCode(wrapped, "body", { compileOnly: true }), (handle) => handle.dispose())
     const own = [evaluated(context, code)]
     try {
-      own.push(...[argumentTypes.map(shapeOf), shapeOf(returnType)].map((shape) => context.newString(JSON.stringify(shape))))
+      pushAll(own, [argumentTypes.map(shapeOf), shapeOf(returnType)].map((shape) => context.newString(JSON.stringify(shape))))
       const [call, ...shapes] = own as [QuickJSHandle, QuickJSHandle, QuickJSHandle]
-      return take(context, context.callFunction(make, context.undefined, ...shapes, call), (handle) => handle)
+      return take(context, context.callFunction(make, context.undefined, [...shapes, call]), (handle) => handle)
     } finally {
       for (const handle of own) handle.dispose()
     }

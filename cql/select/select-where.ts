@@ -5,6 +5,7 @@
 // 3. Clustering: a prefix of columns by = or IN, and one slice after it, become slices of the partitions read.
 // 4. What is left is looked up in an index (select-index.ts), or filters rows after they are merged, which needs ALLOW
 //    FILTERING. Virtual tables need no permission.
+import { pushAll } from "../../data/arrays.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
@@ -125,13 +126,13 @@ function checkFiltering(planning: Planning, restrictsClustering: boolean): boole
   const filtersKeys = partition.length > 0 && !keysAreComplete
   const left: Searchable[] = []
   let usesIndex = hasIndex && ((partition.length === 0 && token === null) || filtersKeys)
-  if (usesIndex || filtersKeys) left.push(...partition)
+  if (usesIndex || filtersKeys) pushAll(left, partition)
   if (hasIndex && !clusteringIsPrefix) usesIndex = true
   if (hasIndex && isRange && clustering.some((restriction) => indexesFor(table, restriction).length > 0)) usesIndex = true
-  if (usesIndex || !clusteringIsPrefix) left.push(...clustering)
+  if (usesIndex || !clusteringIsPrefix) pushAll(left, clustering)
   if (others.length > 0 || ann !== null) {
     if (hasIndex) usesIndex = true
-    left.push(...others)
+    pushAll(left, others)
   }
   if (filtering) return usesIndex
   if (left.length > 0 || ann !== null) {
