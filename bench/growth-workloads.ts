@@ -84,6 +84,20 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
     },
   },
   {
+    name: "a batch that replaces a partition of N rows under a view",
+    size: 1000,
+    async prepare({ query }, size) {
+      await query(ROWS_TABLE)
+      await query(`CREATE MATERIALIZED VIEW ks.v AS SELECT p, c, v FROM ks.t
+        WHERE v IS NOT NULL AND p IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, p, c)`)
+      const insert = (i: number): string => `INSERT INTO ks.t (p, c, v) VALUES (1, ${i}, 1)`
+      await query(batch(size, insert))
+      await query("WAIT FOR VIEW ks.v")
+      const replace = batch(size, (i) => (i === 0 ? "DELETE FROM ks.t USING TIMESTAMP 1 WHERE p = 1" : insert(i)))
+      return () => query(replace).then(() => query("WAIT FOR VIEW ks.v"))
+    },
+  },
+  {
     name: "a filter on N columns",
     size: 300,
     async prepare({ query }, size) {

@@ -58,3 +58,11 @@ test("a script, gzipped, with a batch; errors do not end it, but are told by the
   expect(await shell("-e", "SELECT nothing FROM ks.t; SELECT k FROM ks.t WHERE k = 1")).toEqual({ code: 2, out: "\n k\n---\n 1\n\n(1 rows)\n", error: "Undefined column name nothing in table ks.t\n" })
   expect((await shell("-e", "DESCRIBE KEYSPACE ks")).out).toContain("CREATE TABLE ks.t (")
 })
+
+test("a script that sources itself ends with an error", async () => {
+  const file = join(folder, "endless.cql")
+  writeFileSync(file, `SOURCE '${file}';\n`)
+  const { code, error } = await shell("-f", file)
+  expect(code).toBe(2)
+  expect(error).toContain("is nested more than 100 levels deep")
+})
