@@ -44,7 +44,7 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
   },
   {
     name: "a batch of N updates by index of a list of N",
-    size: 500,
+    size: 1500,
     async prepare({ query }, size) {
       await query(ROWS_TABLE)
       await query(`INSERT INTO ks.t (p, c, l) VALUES (1, 1, [${list(size, String)}])`)

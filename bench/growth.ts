@@ -43,14 +43,20 @@ async function bestCpuMs(workload: GrowthWorkload, size: number): Promise<number
   let bestMs = Infinity
   for (let round = 0, spentMs = 0; round < ROUNDS && spentMs < BUDGET_MS; round++) {
     const measured = await workload.prepare(await startNode(), size)
-    const before = process.threadCpuUsage()
+    const beforeMs = threadCpuMs()
     await measured()
-    const { user, system } = process.threadCpuUsage(before)
-    const cpuMs = (user + system) / 1000
+    const cpuMs = threadCpuMs() - beforeMs
     bestMs = Math.min(bestMs, cpuMs)
     spentMs += cpuMs
   }
   return bestMs
+}
+
+function threadCpuMs(): number {
+  // On Linux a thread's usage lags by up to a scheduler tick. Asking for that of the process brings it up to date.
+  process.cpuUsage()
+  const { user, system } = process.threadCpuUsage()
+  return (user + system) / 1000
 }
 
 async function startNode(): Promise<GrowthNode> {

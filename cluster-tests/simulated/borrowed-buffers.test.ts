@@ -23,4 +23,3 @@ test.each([1, 3])("batches under a view wait for a slow disk on %i nodes", async
   await run(cluster, 1, "WAIT FOR VIEW ks.by_v")
   expect(await rowsOf(cluster, 1, "by_v")).toEqual([0, 1, 2, 3, 4, 5].map((k) => `${k} ${k + 10}`))
 })
-
