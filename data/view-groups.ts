@@ -1,13 +1,25 @@
 // Where the groups of a view with aggregates lie among its entries, and how storage lets their figures follow the entries.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ClusteringSlice } from "./read-command.ts"
-import type { TableId, TableSchema, ViewGroups } from "./schema.ts"
+import type { ColumnSchema, TableId, TableSchema, ViewGroups } from "./schema.ts"
 import type { Token } from "./topology.ts"
+import { keyFormOf } from "./types/key-form.ts"
+
+const INDISTINCT: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /** A group is a partition key and the values of this many clustering columns. REQUIRES: the view has groups. */
 export function groupDepth({ view }: TableSchema): number {
   const groups = view?.groups as ViewGroups
   return groups.columns.filter(({ kind }) => kind === "clustering").length
+}
+
+/** Whether a group's key may have several forms that clients can tell apart. They cannot with NaN and with true. */
+export function showsWrittenKey(view: TableSchema): boolean {
+  if (view.keyForms.clustering === null) return false
+  const hasForms = ({ type }: ColumnSchema): boolean => keyFormOf(type) !== null
+  const isPlain = ({ type }: ColumnSchema): boolean => type.kind === "native" && INDISTINCT.has(type.name)
+  return view.clustering.slice(0, groupDepth(view)).some(hasForms)
+    || view.partitionKey.some((column) => hasForms(column) && !isPlain(column))
 }
 
 /** The partition key, a text, of all entries of a view that aggregates a whole table. */

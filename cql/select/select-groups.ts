@@ -1,13 +1,15 @@
 // Aggregates and GROUP BY: rows are added to the group at hand; a group is written when a row of another one comes, or at
 // the end. Without GROUP BY everything is one group, which is written even when there was no row.
 //
-// A group's other columns are those of its first row, which is copied.
+// A group's other columns are those of its first row, which is copied. In a view with groups that is the first row in
+// clustering order, so that a group has one spelling in both directions.
 import { Buffer } from "../../runtime/pure.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
 import type { Cell } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
+import { showsWrittenKey } from "../../data/view-groups.ts"
 import type { BoundValues } from "../request.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
 import { asBuffer } from "../functions/function.ts"
@@ -84,6 +86,8 @@ export class Groups {
   readonly #last: Grouping["last"]
   readonly #reader: RowReader
   readonly #first: FirstRow
+  /** The first row of a group is the last one to be read. */
+  readonly #keepsLast: boolean
   readonly #scope: Scope
   readonly #groupFilter: GroupFilter | null
   readonly #figureIndexes: readonly number[]
@@ -108,7 +112,9 @@ export class Groups {
   /** Groups begun in the partition at hand. */
   takenOfPartition = 0
 
-  constructor({ table, selection, grouping, groupFilter, figureIndexes, across }: SelectDefinition, sortColumns: number) {
+  constructor(definition: SelectDefinition, sortColumns: number) {
+    const { table, selection, grouping, groupFilter, figureIndexes, across, reversed } = definition
+    this.#keepsLast = reversed && table.view?.groups !== undefined && showsWrittenKey(table)
     this.#table = table
     this.#across = across
     this.#selection = selection
@@ -220,7 +226,7 @@ export class Groups {
   }
 
   #keepFirst(): void {
-    if (!this.#hasFirst) this.#first.keep(this.#reader)
+    if (!this.#hasFirst || this.#keepsLast) this.#first.keep(this.#reader)
     this.#hasFirst = true
   }
 

@@ -25,7 +25,7 @@ import { type CalledFunction, Pace } from "./pace.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
-import { FigureChoice, figuresCommand, rowOfGroup } from "./select-figures.ts"
+import { FigureChoice } from "./select-figures.ts"
 import { boundLimit } from "./select-limit.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import type { FiguresSink, GroupFigures } from "./view-aggregates.ts"
@@ -125,7 +125,7 @@ export class SelectRun implements Select, FiguresSink {
     if (this.#slices?.length === 0) this.#targets = []
     this.#figures = definition.figureIndexes === null
       ? null
-      : new FigureChoice(definition.table, this.#slices, definition.sizes.groupFirstRows)
+      : new FigureChoice(definition.table, this.#slices, definition.sizes.groupFirstRows, definition.reversed)
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
@@ -194,7 +194,7 @@ export class SelectRun implements Select, FiguresSink {
     const after = this.#hasPosition ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() } : null
     const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
     if (group !== null) {
-      this.#command = figuresCommand(table, group, this.#nowSeconds)
+      this.#command = (this.#figures as FigureChoice).command(group, this.#nowSeconds)
       return this.#command
     }
     this.#counted = 0
@@ -217,7 +217,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#pace?.next()
     const wasPaused = this.#isPaused
     if (wasPaused) this.#stopped = this.#isPaused = false
-    if (this.#stopped || command.figures !== undefined) return
+    if (this.#stopped || command.figures !== undefined || this.#figures?.isSeekingFirstRow === true) return
     const partitionFinished = command.target.kind === "partition" && this.#clusteringSize < 0
     const isCutShort = wasPaused || this.#counted >= command.limit
     if (isCutShort && this.#hasPosition && !partitionFinished) this.#figures?.rowsRanOut()
@@ -239,7 +239,7 @@ export class SelectRun implements Select, FiguresSink {
     // A group that has lost its rows since the first of them were read is taken off the page.
     if (figures.rows > 0 || this.#hasPosition) {
       this.partition(token, key, null)
-      this.#stopped = !this.#page.row(rowOfGroup(prefix), 0, figures)
+      this.#stopped = !this.#page.row(choice.groupRow(), 0, figures)
       if (this.#stopped) return
       this.#moveTo(prefix, 0, prefix.length === 0 ? -1 : prefix.length)
     }
@@ -273,6 +273,10 @@ export class SelectRun implements Select, FiguresSink {
       return true
     }
     if (!live) return true
+    if (this.#figures?.isSeekingFirstRow === true) {
+      this.#figures.foundFirstRow(bytes, from)
+      return true
+    }
     this.#counted++
     this.#partitionRows++
     if (!this.#page.row(bytes, from)) {
