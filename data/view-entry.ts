@@ -361,6 +361,9 @@ export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Ui
     const value = filter.contextColumn >= 0 ? liveValue(entry, filter.contextColumn, nowSeconds) : (viewKey[filter.keyIndex] as Uint8Array)
     if (value === null || !filter.accepts(value)) return false
   }
+  for (const column of shape.nonEmpty) {
+    if (!entry.cells.some((cell) => cell.column === column && isLiveCell(cell, nowSeconds))) return false
+  }
   if (shape.newKeys.length > 0 || isLiveMarker(entry.marker, nowSeconds)) return true
   return entry.cells.some((cell) => cell.column !== shape.witness && isLiveCell(cell, nowSeconds))
 }

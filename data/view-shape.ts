@@ -41,6 +41,11 @@ export interface ViewShape {
   readonly clusteringOverheadBytes: number
   readonly newKeys: readonly NewKeyShape[]
   readonly filters: readonly FilterShape[]
+  /**
+   * IS NOT NULL on non-frozen columns: the view's columns, selected or virtual, that need a live element. Elements
+   * merge one by one and cannot be context, so only readers apply these conditions.
+   */
+  readonly nonEmpty: readonly ColumnId[]
   /** Those of `keyColumns` and of the filters' columns that are computed, by id. */
   readonly computed: ReadonlyMap<ColumnId, ComputedColumn>
   /** Base column to view column. */
@@ -74,6 +79,10 @@ function buildShape(view: TableSchema): ViewShape {
   assert(descriptor !== null, `${view.keyspace}.${view.name} is a view`)
   const contextOf = columnMap(descriptor.context)
   const contextProjections = projectionsOf(descriptor.context, false)
+  const selectedOf = columnMap(descriptor.selected)
+  const virtualOf = columnMap(descriptor.virtual)
+  const elementsOf = ({ column }: ViewFilter): ColumnId | undefined =>
+    (contextOf.has(column) ? undefined : (selectedOf.get(column) ?? virtualOf.get(column)))
   return {
     contextProjections,
     projections: [...contextProjections, ...projectionsOf(descriptor.selected, false), ...projectionsOf(descriptor.virtual, true)].toSorted(byViewColumn),
@@ -85,11 +94,13 @@ function buildShape(view: TableSchema): ViewShape {
       assert(contextColumn !== undefined, "every new key column is in the context")
       return { baseColumn, keyIndex: descriptor.keyColumns.indexOf(baseColumn), contextColumn }
     }),
-    filters: descriptor.filters.map((filter) => filterShape(view, filter, descriptor.keyColumns, contextOf)),
+    filters: descriptor.filters.filter((filter) => elementsOf(filter) === undefined)
+      .map((filter) => filterShape(view, filter, descriptor.keyColumns, contextOf)),
+    nonEmpty: descriptor.filters.flatMap((filter) => elementsOf(filter) ?? []),
     computed: new Map(descriptor.computed?.map((column) => [column.id, column])),
     contextOf,
-    selectedOf: columnMap(descriptor.selected),
-    virtualOf: columnMap(descriptor.virtual),
+    selectedOf,
+    virtualOf,
     contextColumns: descriptor.context.map((column) => column.view).toSorted((a, b) => a - b),
     selectedColumns: new Set(descriptor.selected.map((column) => column.view)),
     witness: descriptor.witness,

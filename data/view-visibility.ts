@@ -21,14 +21,15 @@ export class ViewVisibility {
 
   /** REQUIRES: `view` is a view. */
   constructor(view: TableSchema) {
-    const { filters, newKeys, witness } = viewShape(view)
+    const { filters, nonEmpty, newKeys, witness } = viewShape(view)
     this.view = view
     this.#witness = witness
     this.#newKeys = newKeys.length
     this.#context = newKeys[0]?.contextColumn ?? -1
     this.#keyIndex = newKeys[0]?.keyIndex ?? -1
     const inKey = this.#keyIndex >= 0 && this.#keyIndex < view.partitionKey.length
-    this.#isPlain = filters.length === 0 && newKeys.length <= 1 && !(inKey && view.partitionKey.length > 1)
+    const hasFilters = filters.length > 0 || nonEmpty.length > 0
+    this.#isPlain = !hasFilters && newKeys.length <= 1 && !(inKey && view.partitionKey.length > 1)
   }
 
   /** `bytes[from, ...)`: a merged row of the partition `key`. */

@@ -61,6 +61,7 @@ test("beside an old node, views keep their rules and new ones that need the curr
   await expect(create("SELECT count(*) FROM ks.orders GROUP BY price")).rejects.toThrow(refusal)
   await expect(create("SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL GROUP BY shop"))
     .rejects.toThrow(refusal)
+  await expect(create("SELECT id AS i FROM ks.orders WHERE tags IS NOT NULL PRIMARY KEY (i)")).rejects.toThrow(refusal)
   await expect(create("SELECT * FROM ks.sent PRIMARY KEY (id, shop)")).rejects.toThrow(refusal)
   await create("SELECT count(*) FROM ks.orders GROUP BY shop, price")
 })
@@ -76,8 +77,7 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that make 
   const kept = OLD_SCHEMA.keyspaces[0]?.tables.filter(({ id, name, view }) =>
     view !== null && cluster.table("ks", name).id === id)
   expect(kept?.map(({ name }) => name)).toEqual(UNAFFECTED_VIEWS)
-  // No view can apply a condition on a non-frozen collection.
-  expect(described()).toEqual(before.map((text) => text.replace("tags IS NOT NULL AND ", "")))
+  expect(described()).toEqual(before)
   const sandbox = new SchemaSandbox()
   sandbox.functions = { ...sandbox.functions, hasViewExtensions: true }
   for (const statement of described()) sandbox.run(statement)
@@ -88,7 +88,9 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that make 
     expect(await session.one(`REPAIR MATERIALIZED VIEW ks.${view} DRY RUN`), view).toMatchObject(NOTHING_FOUND)
   }
   await expect(session.run("DROP MATERIALIZED VIEW ks.sent")).rejects.toThrow("still depend on it (sent_ids)")
-  await session.run("UPDATE ks.orders SET shipped = 1 WHERE id = 2")
+  await session.run("UPDATE ks.orders SET shipped = 1, tags = {1} WHERE id = 2")
+  await session.run("WAIT FOR VIEW ks.tagged")
+  expect(await run(cluster, 1, "SELECT shop, cast(n AS int) FROM ks.tagged")).toEqual(["7 1"])
   expect(await run(cluster, 1, "SELECT cast(n AS int) FROM ks.sent_per_shop")).toEqual(["1", "1"])
   for (const view of ["sent_per_shop", "later"]) await session.run(`REFRESH MATERIALIZED VIEW ks.${view}`)
   await session.run("WAIT FOR VIEW ks.later")

@@ -43,7 +43,7 @@ interface Answers {
 export const OUTDATED_ANSWERS: Readonly<Record<string, Answers>> = {
   "SELECT id FROM ks.plain": { before: ["1", "2", "3"], after: ["1", "2", "3"] },
   "SELECT shop, cast(n AS int) FROM ks.per_shop": { before: ["7 2", "8 1"], after: ["7 2", "8 1"] },
-  "SELECT shop, cast(n AS int) FROM ks.tagged": { before: ["7 2", "8 1"], after: ["7 2", "8 1"] },
+  "SELECT shop, cast(n AS int) FROM ks.tagged": { before: ["7 2", "8 1"], after: [] },
   "SELECT id FROM ks.sent": { before: ["1", "2", "3"], after: ["1", "3"] },
   "SELECT id FROM ks.sent_ids": { before: ["1", "2", "3"], after: ["1", "3"] },
   "SELECT shop, cast(n AS int) FROM ks.sent_per_shop": { before: ["7 2", "8 1"], after: ["7 1", "8 1"] },
@@ -56,4 +56,4 @@ export const OUTDATED_ANSWERS: Readonly<Record<string, Answers>> = {
 }
 
 /** The views that store the same rows under both rules. */
-export const UNAFFECTED_VIEWS = ["per_shop", "plain", "tagged"]
+export const UNAFFECTED_VIEWS = ["per_shop", "plain"]

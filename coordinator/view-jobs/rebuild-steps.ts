@@ -1,7 +1,7 @@
 // The next step in the rebuild of the views that follow outdated rules (docs/view-rebuilds.md). Pure.
 //
 //   the view                 its copies                            step
-//   stores the right rows    none                                  correct its descriptor, if that differs
+//   stores the right rows    a successor                           drop the successor
 //   is outdated              no successor, or one that differs     create the successor
 //                            a successor that is built             switch: the view becomes the predecessor
 //   either                   a predecessor that has expired        drop the predecessor
@@ -84,8 +84,7 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   }
   const successor = copyOf(keyspace, view, "successor")
   if (layoutOf(wanted) === layoutOf(current)) {
-    const text = `needs no rebuild; its WHERE clause was: ${view.view?.whereClause}`
-    return { next: withReplaced(keyspace, [...current, ...successor], wanted), text }
+    return { next: withReplaced(keyspace, [...current, ...successor], wanted), text: "needs no rebuild" }
   }
   if (layoutOf(successor) !== layoutOf(wanted)) {
     const text = "is being rebuilt under the current rules for IS NOT NULL and equal values"

@@ -1,6 +1,8 @@
 // Rebuilds the views that follow outdated rules, once every node is upgraded. The leader of the metadata log proposes
 // one step at a time (rebuild-steps.ts) as a schema change, which is refused if another change came first.
 import { CONSISTENCY, ReadTimeoutError } from "../../cql/errors.ts"
+import { visibleViews } from "../../cql/views/view-copies.ts"
+import { unappliedConditions } from "../../cql/views/view-rules.ts"
 import type { SchemaDescriptor, TableId, TableSchema } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
@@ -35,6 +37,7 @@ export class ViewRebuilds {
   }
 
   follow(snapshot: Snapshot): void {
+    if (this.#schema === null) this.#logUnappliedConditions(snapshot.schemaDescriptor)
     if (this.#rebuildsOf(snapshot).length > 0 && this.#timer === null) this.#schedule()
   }
 
@@ -65,6 +68,15 @@ export class ViewRebuilds {
     await metadata.waitForAll(epoch, deadlineMs)
     const now = schema.tableById(view.id)
     return schema.tableById(now?.view?.partOf ?? view.id) ?? view
+  }
+
+  #logUnappliedConditions({ keyspaces }: SchemaDescriptor): void {
+    for (const keyspace of keyspaces) {
+      for (const view of visibleViews(keyspace)) {
+        const line = unappliedConditions(keyspace, view)
+        if (line !== null) this.#deps.log(line)
+      }
+    }
   }
 
   #schedule(): void {

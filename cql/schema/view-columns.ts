@@ -3,7 +3,9 @@
 // Ids like those of any table: key columns in key order, then the selected others by name; behind them the hidden columns
 // in which the engine keeps its evidence (views.md): a context column for each new key column and filter column, when
 // there is no new key column a virtual column for each regular column that is not selected, and the witness.
+// A non-frozen column with IS NOT NULL is not context: unless it is selected, it gets a virtual column.
 // A computed value has no cells: its sources are stored instead, in hidden columns unless the view has them already.
+import { isMultiCell } from "../../data/cql-type.ts"
 import { viewEqualForms } from "../../data/key-forms.ts"
 import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -44,7 +46,8 @@ export class ViewColumns {
     const filtered = new Set(where.filters.map(({ column }) => column))
     const newKeyColumns = source.evidenceOf(keyColumns)
     const evidence = new Set(newKeyColumns)
-    const filterColumns = base.regulars.filter((column) => filtered.has(column.id) && !evidence.has(column))
+    const filterColumns = base.regulars
+      .filter((column) => filtered.has(column.id) && !evidence.has(column) && !isMultiCell(column.type))
     const key = new Set(this.#key)
     const values = [...columns.values()].filter((column) => !key.has(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
     const selected = values.filter(({ id }) => source.computation(id) === null).map((column) => this.#hold(column, null))
@@ -61,7 +64,8 @@ export class ViewColumns {
       const sources = computation.sources.map((each) => holders.get(each) as ColumnId)
       this.#add({ name, type, hidden: null, computed: { text: computation.text, sources } })
     }
-    const unselected = newKeyColumns.length > 0 ? [] : base.regulars.filter(({ id }) => !holders.has(id))
+    const unselected = base.regulars
+      .filter(({ id }) => !holders.has(id) && (newKeyColumns.length === 0 || filtered.has(id)))
     const computed = [...new Set([...keyColumns, ...filtered])].flatMap((id) => source.computation(id) ?? [])
     return {
       baseTable: base.id,

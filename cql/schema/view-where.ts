@@ -53,7 +53,7 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
       // Whether it applies outside the key depends on the whole definition (not-null-conditions.ts).
       if (selection.written === null) continue
-      checkFilterColumn(column, true)
+      refuseStaticCondition(column)
       filters.push(notNull(column.id))
       continue
     }
@@ -107,12 +107,24 @@ function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[],
   const comparisons = filters.filter(({ operator }) => operator !== "IS NOT NULL")
   const implied = new Set([...key, ...evidenceOf(key), ...comparisons.map(({ column }) => column)])
   const filtered = filters.map(({ column }) => column)
-  return [...comparisons, ...[...new Set([...filtered, ...evidenceOf(filtered)])].filter((id) => !implied.has(id)).map(notNull)]
+  const isSingleCell = (id: ColumnId): boolean =>
+    source.computation(id) !== null || !isMultiCell((source.base.columnById[id] as ColumnSchema).type)
+  const required = new Set([...filtered, ...evidenceOf(filtered.filter(isSingleCell))])
+  return [...comparisons, ...[...required].filter((id) => !implied.has(id)).map(notNull)]
 }
 
-/** A filter is judged by one cell of the row. */
-export function checkFilterColumn({ name, kind, type }: ColumnDescriptor, isEqual: boolean): void {
-  if (kind === "static") throw new InvalidRequestError(`Static column '${name}' cannot have a condition in a materialized view: a view is made of single rows`)
+/** A write to a static column would add or remove the entries of all rows of its partition. */
+export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
+  if (kind !== "static") return
+  throw new InvalidRequestError(
+    `Static column '${name}' cannot have a condition in a materialized view: a view is made of single rows`,
+  )
+}
+
+/** A comparison is judged by one cell of the row. */
+export function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): void {
+  const { name, type } = column
+  refuseStaticCondition(column)
   if (isMultiCell(type)) throw new InvalidRequestError(`Non-frozen column '${name}' of type ${typeName(type)} cannot have a condition in a materialized view`)
   if (!isEqual && referencesDuration(type)) throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
 }

@@ -4,8 +4,12 @@
 // A view with aliases or expressions, a join and a view on a view get their own conditions as filters when their WHERE
 // clause is compiled. For the others the answer depends on the whole definition, options included, so it is given here
 // from the finished descriptor.
+//
+// No view can apply a condition on a static column. CREATE refuses it; a stored view keeps it in its text.
 import { isMultiCell } from "../../data/cql-type.ts"
-import type { ColumnDescriptor, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import type {
+  ColumnDescriptor, HiddenRole, KeyspaceDescriptor, TableDescriptor, ViewDescriptor,
+} from "../../data/schema.ts"
 import { hiddenName } from "../schema/view-columns.ts"
 import { whereConditions } from "../schema/where-text.ts"
 import { tableWithId } from "./view-dependencies.ts"
@@ -23,7 +27,7 @@ export function isCassandraView({ view, columns }: TableDescriptor, base: TableD
 
 /** The columns of the base that the view's own WHERE clause requires to be non-null, without any effect so far. */
 export function ignoredColumns(table: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
-  return notInContext(table, requiredColumns(table, base))
+  return unfiltered(table, requiredColumns(table, base))
 }
 
 /**
@@ -35,25 +39,35 @@ export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDes
   const base = tableWithId(keyspace, view.baseTable)
   const root = rootOf(keyspace, table)
   if (isCassandraView(root, base)) return table
-  const applicable = requiredColumns(root, base).filter(isFilterable)
-  const missing = notInContext(table, applicable)
-  const whereClause = root === table ? withoutInapplicable(view, base) : view.whereClause
-  if (missing.length === 0 && whereClause === view.whereClause) return table
-  const added = missing.map(({ name, type }, index): ColumnDescriptor => ({
-    id: table.nextColumnId + index, name: hiddenName("context", name), type,
-    kind: "regular", position: -1, reversed: false, hidden: "context",
-  }))
+  const missing = unfiltered(table, requiredColumns(root, base)).filter(({ kind }) => kind === "regular")
+  if (missing.length === 0) return table
+  const held = new Set([...view.selected, ...view.virtual].map((pair) => pair.base))
+  const stored = missing.filter(({ id, type }) => !isMultiCell(type) || !held.has(id))
+  const added = stored.map(({ name, type }, index): ColumnDescriptor => {
+    const hidden = isMultiCell(type) ? "virtual" : "context"
+    const id = table.nextColumnId + index
+    return { id, name: hiddenName(hidden, name), type, kind: "regular", position: -1, reversed: false, hidden }
+  })
+  const pairsOf = (role: HiddenRole): ViewDescriptor["context"] => stored.flatMap(({ id }, index) =>
+    (added[index]?.hidden === role ? [{ base: id, view: table.nextColumnId + index }] : []))
   return {
     ...table,
     columns: [...table.columns, ...added],
     nextColumnId: table.nextColumnId + added.length,
     view: {
       ...view,
-      whereClause,
       filters: [...view.filters, ...missing.map(({ id }) => notNull(id))],
-      context: [...view.context, ...missing.map(({ id }, index) => ({ base: id, view: table.nextColumnId + index }))],
+      context: [...view.context, ...pairsOf("context")],
+      virtual: [...view.virtual, ...pairsOf("virtual")],
     },
   }
+}
+
+/** Whether the view has IS NOT NULL on a non-frozen column as a filter, which earlier releases cannot read. */
+export function hasNonFrozenFilter(keyspace: KeyspaceDescriptor, { view }: TableDescriptor): boolean {
+  const filtered = new Set(view?.filters.map(({ column }) => column))
+  const { columns } = tableWithId(keyspace, (view as ViewDescriptor).baseTable)
+  return filtered.size > 0 && columns.some(({ id, type }) => filtered.has(id) && isMultiCell(type))
 }
 
 /** The view at the bottom of a chain of views on views: the one that selects from the base table. */
@@ -74,24 +88,10 @@ function requiredColumns({ view }: TableDescriptor, base: TableDescriptor): Colu
 }
 
 /** A view has no row whose context lacks a cell, so context columns need no further filter. */
-function notInContext({ view }: TableDescriptor, columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
-  const context = new Set(view?.context.map(({ base }) => base))
-  return columns.filter(({ id }) => !context.has(id))
-}
-
-/**
- * A stored view may name a column that no filter can be on: a static one, a non-frozen one, or one that was dropped.
- * CREATE refuses such a condition, so DESCRIBE must not print it.
- */
-function withoutInapplicable({ written, whereClause }: ViewDescriptor, base: TableDescriptor): string {
-  if (written !== undefined) return whereClause
-  const names = new Set(base.columns.filter((each) => isInKey(each) || isFilterable(each)).map(({ name }) => name))
-  const kept = whereConditions(whereClause).filter(({ column, isNotNull }) => !isNotNull || names.has(column))
-  return kept.map(({ text }) => text).join(" AND ")
-}
-
-function isFilterable({ kind, type }: ColumnDescriptor): boolean {
-  return kind === "regular" && !isMultiCell(type)
+function unfiltered({ view }: TableDescriptor, columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
+  const { context, filters } = view as ViewDescriptor
+  const applied = new Set([...context.map(({ base }) => base), ...filters.map(({ column }) => column)])
+  return columns.filter(({ id }) => !applied.has(id))
 }
 
 function isInKey({ kind }: ColumnDescriptor): boolean {

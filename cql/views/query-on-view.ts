@@ -4,6 +4,7 @@ import type { ColumnId, ColumnSchema, TableSchema, ViewDescriptor } from "../../
 import { shownTable } from "../../data/shown-table.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
+import { viewShape } from "../../data/view-shape.ts"
 import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -60,6 +61,7 @@ export function isAggregating({ selectors, groupBy }: Query): boolean {
 
 /** Every column that the view needs a value of has one by the query's conditions, and its keys compare as they would. */
 function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boolean {
+  if (viewShape(view).nonEmpty.length > 0) return false
   const { context, keyColumns } = view.view as ViewDescriptor
   const compared = where.filter(isComparison).map(({ column }) => base.columnByName.get(column) as ColumnSchema)
   const isCompared = (id: ColumnId): boolean => compared.some((column) => column.id === id)

@@ -4,9 +4,9 @@
 // restore of a backup all apply the same change, and a view is affected exactly if the change does something.
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { checkFilterColumn } from "../schema/view-where.ts"
+import { refuseStaticCondition } from "../schema/view-where.ts"
 import { type Side, joinedColumnsWithForms, withGroupsByValue, withJoined } from "./keys-by-value.ts"
-import { ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
+import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./view-dependencies.ts"
 
 /** Only NaN and booleans above 1 have other encodings in these types, which is not worth a warning. */
@@ -18,8 +18,10 @@ const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "do
  */
 export function withCurrentRules(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
   const view = table.view as ViewDescriptor
-  const stamped = (next: TableDescriptor, before: TableDescriptor): TableDescriptor =>
-    next === before ? before : { ...next, view: { ...(next.view as ViewDescriptor), rules: 2 } }
+  const stamped = (next: TableDescriptor, before: TableDescriptor): TableDescriptor => {
+    const isAffected = next !== before || (before.view?.rules === undefined && hasNonFrozenFilter(keyspace, before))
+    return isAffected ? { ...next, view: { ...(next.view as ViewDescriptor), rules: 2 } } : before
+  }
   if (view.join !== undefined) {
     const { byValue } = joinedColumns(keyspace, table)
     return storedParts(keyspace, table).map((part) => stamped(withJoined(part, byValue), part))
@@ -40,7 +42,7 @@ export function checkRules(keyspace: KeyspaceDescriptor, table: TableDescriptor)
   const ignored = ignoredColumns(table, base)
   if (ignored.length === 0) return []
   if (!isCassandraView(table, base)) {
-    for (const column of ignored) checkFilterColumn(column, true)
+    for (const column of ignored) refuseStaticCondition(column)
     return []
   }
   return [
@@ -56,11 +58,20 @@ export function checkAlteredRules(
   const base = tableWithId(keyspace, (before.view as ViewDescriptor).baseTable)
   const ignored = isCassandraView(before, base) && !isCassandraView(after, base) ? ignoredColumns(after, base) : []
   if (ignored.length === 0) return []
-  for (const column of ignored) checkFilterColumn(column, true)
+  for (const column of ignored) refuseStaticCondition(column)
   return [
     `Materialized view ${after.keyspace}.${after.name} now has an option that Cassandra lacks, so IS NOT NULL on `
       + `${namesOf(ignored)} applies once the view has been rebuilt in the background`,
   ]
+}
+
+/** For the log: what a stored view says in its definition and cannot apply. Null: nothing. */
+export function unappliedConditions(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
+  const base = tableWithId(keyspace, (table.view as ViewDescriptor).baseTable)
+  const statics = ignoredColumns(table, base).filter(({ kind }) => kind === "static")
+  if (statics.length === 0 || isCassandraView(table, base)) return null
+  return `Materialized view ${table.keyspace}.${table.name} ignores IS NOT NULL on static column ${namesOf(statics)}: `
+    + "it also shows the rows of partitions in which that is null"
 }
 
 function joinWarnings(keyspace: KeyspaceDescriptor, table: TableDescriptor): string[] {
