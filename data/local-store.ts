@@ -262,7 +262,7 @@ export interface LocalStore {
   untoldDeletions?(): number
   /**
    * Calls `visit` for each obligation that a log segment has, in order: for an owner that did not keep them. REQUIRES: the segment
-   * is held. Rejects when it cannot be read.
+   * is held. Rejects when it cannot be read. `bytes` is a copy, which `visit` may keep.
    */
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void>
   /** Tables that were created, altered or dropped; called at start with all of them, before replay. Dropped tables' data is removed. */

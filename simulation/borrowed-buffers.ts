@@ -111,10 +111,6 @@ export function lendToStore<Store extends LocalStore>(store: Store): Store {
   })
   lendTo(local, "readDirect", (_, parameters) => void (parameters[1] = borrowingSink(parameters[1])))
   lendTo(local, "nearest", (loan, parameters) => void (parameters[1] = loan.deep(parameters[1])))
-  lendTo(local, "obligationsIn", (_, parameters) => {
-    const visit = parameters[1]
-    parameters[1] = (bytes) => lending((loan) => visit(loan.bytes(bytes)))
-  })
   const openCursor = local.cursor.bind(local)
   local.cursor = (table, range, from) => {
     const cursor = lending((loan) => openCursor(table, range, loan.deep(from)))
