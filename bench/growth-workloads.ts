@@ -156,7 +156,7 @@ function onCollections(name: string, statement: (size: number) => string): Growt
     const text = statement(size)
     return async () => assert.equal((await query(text)).rows.length, 1)
   }
-  return { name, size: 500, prepare }
+  return { name, size: 3000, prepare }
 }
 
 async function appends(node: GrowthNode, size: number, hasView: boolean): Promise<() => Promise<void>> {
