@@ -116,7 +116,9 @@ export class RandomValues {
         const parts = Array.from({ length: type.dimension }, () => this.#part(type.element))
         const isFixed = operationsOf(type.element).vectorElementSize !== null
         const concat = (all: readonly Buffer[]): Buffer => Buffer.concat(all.flatMap((bytes) => (isFixed ? [bytes] : [writeUnsignedVint(BigInt(bytes.length)), bytes])))
-        return { literal: `[${literals(parts)}]`, bytes: concat(parts.map((part) => part.bytes)), unusual: concat(parts.map((part) => part.unusual)) }
+        // A vector is stored as it is bound, so one with its sets in another order would be another value.
+        const bytes = concat(parts.map((part) => part.bytes))
+        return { literal: `[${literals(parts)}]`, bytes, unusual: bytes }
       }
     }
   }

@@ -7,6 +7,7 @@ const SELECT = "CREATE MATERIALIZED VIEW k.v AS SELECT p, b / a AS ratio"
 
 test.each([
   ["key", `${SELECT} FROM k.t PRIMARY KEY (ratio, p)`],
+  ["WHERE", `${SELECT} FROM k.t WHERE ratio >= 0 PRIMARY KEY (p)`],
   ["GROUP BY", "CREATE MATERIALIZED VIEW k.v AS SELECT b / a AS ratio, count(*) FROM k.t GROUP BY ratio"],
 ])("builds and writes count each row once for a failure in the %s", async (_, definition) => {
   // Two of the ten rows have a = 0.
