@@ -16,6 +16,10 @@ test.each([
   "ALTER ROLE u WITH 'hunter' AS PASSWORD", "SET PASSWORD FOR u = 'hunter'", "CREATE USER u/hunter",
   "CREATE ROLE u WITH OPTIONS = {'secret': 'hunter'}", "-- ALTER ROLE u WITH PASSWORD = 'hunter'\nLIST ROLES",
   "BEGIN BATCH ALTER ROLE u WITH PASSWORD = hunter APPLY BATCH", "UPDATE t SET password = 'hunter' WHERE k = 1",
+  "LOGIN u 'hunter';", " login u hunter", "GRANT ALL ON ks TO u IDENTIFIED BY 'hunter'",
+  "CREATE ROLE u WITH OPTIONS = {'rounds': 1, 'secret': 'hunter'}",
+  `ALTER ROLE "a b" WITH PASSWORD = '''hunter'''`, "ALTER ROLE $$u$$ WITH PASSWORD/* a */=--b\n$$'hunter$$",
+  "ALTER ROLE u WITH PASSWORD = 'a' AND PASSWORD = 'hunter'",
 ])("%s", (statement) => {
   expect(withoutPasswords(statement)).not.toContain("hunter")
 })
@@ -32,4 +36,10 @@ test("a valid statement cannot hide behind the word", () => {
   for (const text of ["SELECT password FROM t WHERE k = 'a'", "DELETE FROM t WHERE k = 'create role a password b'"]) {
     expect(withoutPasswords(text)).toBe(text)
   }
+})
+
+test("what follows a role's options stays, as do columns named login or options and audited logins", () => {
+  expect(withoutPasswords("ALTER ROLE u WITH OPTIONS = {'a': 1} AND ACCESS TO DATACENTERS {'dc1'}")).toContain("'dc1'")
+  const texts = ["SELECT\nlogin FORM t WHERE k = 'a'", "UPDATE t SET options = {'a': 'b'} WHERE k = 1", "LOGIN FAILURE"]
+  for (const text of texts) expect(withoutPasswords(text)).toBe(text)
 })

@@ -16,8 +16,11 @@ const ROLE_HEAD = [
   String.raw`\b(?:create|alter)\s+(?:role|user)\b(?:\s+if(?:\s+not)?\s+exists\b)?(?:\s+\w+)?(?:\s+with\b)?`,
   String.raw`\b(?:role|user)\s+(?:\w+|'\w+'|"\w+")\s+with\b`,
 ].join("|")
+/** Not CQL, but sent by mistake: cqlsh's `LOGIN name password`, and SQL's `IDENTIFIED BY password`. */
+const FOREIGN_HEAD = String.raw`^\s*login\s+\S+(?=\s+\S)|\bidentified\s+by\b`
 /** Ends where a password could begin. */
-const BEFORE_PASSWORD = new RegExp(String.raw`password|(?:${ROLE_HEAD})(?:\s+(?:hashed\s+)?password)?`, "i")
+const BEFORE_PASSWORD =
+  new RegExp(String.raw`password|(?:${ROLE_HEAD})(?:\s+(?:hashed\s+)?password)?|${FOREIGN_HEAD}`, "i")
 
 /** The text with asterisks for everything that may be a password. It need not be a valid statement. */
 export function withoutPasswords(text: string): string {
@@ -48,12 +51,15 @@ function kindOf(text: string): Statement["kind"] | null {
 /** Replaces the literals after PASSWORD and after a role's OPTIONS, and suspect comments. REQUIRES: the text parses. */
 function withoutSecrets(text: string, isRoleStatement: boolean): string {
   let state: "plain" | "due" | "hidden" = "plain"
+  let isInOptions = false
   return text.replace(PIECES, (piece, comment: string | undefined, literal: string | undefined, at: number) => {
     // An unescaped quote can turn the rest of a password into a comment: 'abc'--def'.
     if (comment !== undefined) return isRoleStatement || BEFORE_PASSWORD.test(comment) ? `/* ${REDACTED} */` : piece
     if (literal === undefined) {
       const word = piece.toLowerCase()
-      state = word === "password" || (isRoleStatement && word === "options") ? "due" : "plain"
+      // Numbers and booleans may stand between the literals of the map, which ends before the next AND.
+      if (isRoleStatement && (word === "options" || word === "and")) isInOptions = word === "options"
+      state = word === "password" || isInOptions ? "due" : "plain"
       return piece
     }
     if (state === "plain") return piece
