@@ -4,6 +4,7 @@
 // Stop: clients are answered and sent away, the links closed, the log synced. Nothing is lost without it either.
 import { MetadataUnavailableError, type Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../coordinator/cluster/moves.ts"
+import { createPagingKeyAfterUpgrade } from "../coordinator/statements/paging-key.ts"
 import { schemaEvents, topologyEvents } from "./members/events.ts"
 import { answerJoins, askToJoin } from "./members/join.ts"
 import { stateOf } from "./admin/member-operations.ts"
@@ -53,6 +54,10 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts, watch)
   if (parts.logins !== null) await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
+  if (parts.logins !== null) {
+    createPagingKeyAfterUpgrade({ ...ports, metadata: parts.metadata }, () => parts.isStopped)
+      .catch((error: unknown) => log.error(`The key for paging states was not created: ${String(error)}`))
+  }
   await watch.untilAdmitted()
   await openBinary(parts)
   parts.isReady = true

@@ -107,6 +107,31 @@ test("a query that pages through a rolling upgrade continues, and is sealed from
   await expect(page(node, 1, "SELECT id FROM ks.t", states[0]!)).rejects.toThrow("Invalid value for the paging state")
 })
 
+test("paging needs no metadata majority after an upgrade, even if no masked read ran in between", async () => {
+  const node = await start(3)
+  const { cluster } = node
+  const { metadata } = cluster.node(1)
+  await node.prepareWith(
+    "CREATE KEYSPACE everywhere WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+    "CREATE TABLE everywhere.t (email text MASKED WITH DEFAULT PRIMARY KEY, id int)",
+    "GRANT SELECT ON everywhere.t TO u",
+    ...IDS.map((id) => `INSERT INTO everywhere.t (email, id) VALUES ('${emailOf(id)}', ${id})`),
+  )
+  // An older release leaves no paging key, and the upgrade ends with the restart of its last node.
+  const patch = { changed: [], dropped: [], identities: [] }
+  await cluster.wait(metadata.propose({ kind: "roles", expected: metadata.current().rolesEpoch, patch }))
+  await cluster.sleep(1000)
+  cluster.kill(3)
+  await cluster.restart(3)
+  await cluster.sleep(10_000)
+  cluster.kill(2)
+  cluster.kill(3)
+  await cluster.sleep(30_000)
+  const { values, states } = await pageThrough(node, "SELECT id FROM everywhere.t")
+  expect(values).toEqual(IDS)
+  expect(states.filter((state) => state.includes("@hidden"))).toEqual([])
+})
+
 test("writetime() and ttl() tell neither the elements of a masked collection nor their number", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(

@@ -1,9 +1,10 @@
 // The cluster's key for sealed paging states. It is stored with the roles, so every coordinator has it, also after a
-// restart. A new cluster gets it with its first role; an upgraded one at the first read that needs it.
+// restart. A new cluster gets it with its first role; an upgraded one as soon as its last node is upgraded, so
+// that reads do not depend on a metadata majority later. A read that comes sooner creates the key itself.
 import { type PagingKey, rolesPatch } from "../../data/roles.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
-import { type ClusterMetadata, StaleSchemaError } from "../cluster/cluster-metadata.ts"
+import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import { asRequestError } from "./schema-execution.ts"
 
@@ -17,6 +18,7 @@ const SECRET_BYTES = 32
 /** How long queries that began before the key existed may continue. */
 const GRACE_MICROS = 3600 * 1_000_000
 const MAX_ATTEMPTS = 20
+const POLL_MS = 1000
 
 export function newPagingKey(random: Random, plainUntilMicros: number): PagingKey {
   return { secret: random.bytes(SECRET_BYTES).toString("base64"), plainUntilMicros }
@@ -28,17 +30,33 @@ export function mayCreatePagingKey(metadata: ClusterMetadata): boolean {
 }
 
 /** Resolves when this node has the key, or there can be none yet. Rejects with RequestErrors. */
-export async function ensurePagingKey({ metadata, clock, random }: PagingKeyDeps): Promise<void> {
+export async function ensurePagingKey(deps: PagingKeyDeps): Promise<void> {
   for (let attempt = 1; ; attempt++) {
-    await metadata.reachedNewest()
-    const { roles, rolesEpoch } = metadata.current()
-    if (roles.pagingKey !== undefined || !mayCreatePagingKey(metadata)) return
-    const patch = rolesPatch(roles, { ...roles, pagingKey: newPagingKey(random, clock.nowMicros() + GRACE_MICROS) })
     try {
-      await metadata.propose({ kind: "roles", expected: rolesEpoch, patch })
-      return
+      return await proposeIfMissing(deps)
     } catch (error) {
       if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw asRequestError(error)
     }
   }
+}
+
+/** Resolves when there is a key or the node has stopped. Waits for the first role, the upgrade and a majority. */
+export async function createPagingKeyAfterUpgrade(deps: PagingKeyDeps, isStopped: () => boolean): Promise<void> {
+  const { metadata, clock } = deps
+  while (!isStopped() && metadata.current().roles.pagingKey === undefined) {
+    try {
+      if (metadata.current().roles.roles.length > 0 && mayCreatePagingKey(metadata)) await proposeIfMissing(deps)
+    } catch (error) {
+      if (!(error instanceof StaleSchemaError) && !(error instanceof MetadataUnavailableError)) throw error
+    }
+    await clock.sleep(POLL_MS)
+  }
+}
+
+async function proposeIfMissing({ metadata, clock, random }: PagingKeyDeps): Promise<void> {
+  await metadata.reachedNewest()
+  const { roles, rolesEpoch } = metadata.current()
+  if (roles.pagingKey !== undefined || !mayCreatePagingKey(metadata)) return
+  const patch = rolesPatch(roles, { ...roles, pagingKey: newPagingKey(random, clock.nowMicros() + GRACE_MICROS) })
+  await metadata.propose({ kind: "roles", expected: rolesEpoch, patch })
 }
