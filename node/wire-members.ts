@@ -2,6 +2,7 @@
 import { minOf } from "../data/arrays.ts"
 import type { Snapshot } from "../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../coordinator/cluster/features.ts"
+import { viewWithNewRules } from "../coordinator/cluster/required-release.ts"
 import { CLOCK_ERROR_SECONDS } from "../coordinator/repair/digest-exchange.ts"
 import type { MessageRouter } from "../coordinator/requests/messages.ts"
 import type { NodeNetwork } from "../runtime/network.ts"
@@ -13,7 +14,7 @@ import { ClockSkew } from "./members/clock-skew.ts"
 import { DiskAge } from "./members/disk-age.ts"
 import { Heartbeats } from "./members/heartbeats.ts"
 import type { Hello } from "./members/hello.ts"
-import type { Identity } from "./members/identity.ts"
+import { type Identity, closeToOlderReleases } from "./members/identity.ts"
 import { askWhetherMember } from "./members/member-question.ts"
 import { PeerAges } from "./members/peer-ages.ts"
 import { PeerChecks } from "./members/peer-checks.ts"
@@ -71,6 +72,8 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
   const snapshot = (): Snapshot => metadata.current()
   const peers = (): number[] => [...snapshot().nodes.keys()].filter((node) => node !== self)
+  const endpointOfNode = (node: number): string | null =>
+    [snapshot().nodes.get(node) ?? []].flat().map(endpointOf)[0] ?? null
   const isAlive = (node: number): boolean => heartbeats.isAlive(node)
   const isPresent = (node: number): boolean => (node === self ? storeHealth.canStore : isAlive(node) && heartbeats.canStore(node))
   const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
@@ -94,14 +97,13 @@ export function wireMembers(deps: MemberDeps): MemberParts {
   const peerChecks = new PeerChecks({
     router, metadata, judge: peerJudge, ages: peerAges, absences, ownHello,
     heard: (hello, own) => admission.heard(hello, own), refused: (node) => heartbeats.judge(node),
+    tooOld: (node, reason) => log.warn(`${endpointOfNode(node) ?? `Node ${node}`} is refused: ${reason}`),
     admittedUnchecked: (node) => {
       const peer = deps.network.peerAddress(node)
       if (peer !== null) void askWhetherMember({ ...deps, ...parts }, `${peer.address}:${peer.port}`)
     },
   })
-  const clockSkew = new ClockSkew({
-    router, clock, log, endpointOf: (node) => [snapshot().nodes.get(node) ?? []].flat().map(endpointOf)[0] ?? null,
-  })
+  const clockSkew = new ClockSkew({ router, clock, log, endpointOf: endpointOfNode })
   const changed = (node: number, isUp: boolean): void => {
     metadata.peerChanged(node, isUp)
     deps.peerChanged(node, isUp ? "UP" : "DOWN")
@@ -127,5 +129,21 @@ export function wireMembers(deps: MemberDeps): MemberParts {
     heartbeats, diskAge, peerAges, absences, attendance, storeHealth, peerJudge, peerChecks, admission, clockSkew,
     ownHello, isPresent, featureLevelOf, purgeLagSeconds,
   }
+  guardAgainstDowngrade(deps)
   return parts
+}
+
+function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
+  let isClosed = false
+  const follow = ({ schemaDescriptor }: Snapshot): void => {
+    if (isClosed || viewWithNewRules(schemaDescriptor) === null) return
+    isClosed = true
+    closeToOlderReleases(disk, config.dataDirectory, identity).catch((error: unknown) => {
+      // The next change of the metadata tries again.
+      isClosed = false
+      log.warn(`The data directory could not be closed to older releases: ${String(error)}`)
+    })
+  }
+  metadata.subscribe(follow)
+  follow(metadata.current())
 }

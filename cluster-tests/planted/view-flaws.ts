@@ -41,7 +41,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
   // 6. A row that leaves a filter on a regular column stays.
   {
     name: "filter-left-untold", file: "data/view-entry.ts",
-    right: "[existing?.row ?? null, incoming.row, merged.row]",
+    right: "[merged.row, incoming.row, existing?.row ?? null]",
     wrong: "[merged.row]",
     test: ["data/view-entry.test.ts", "^(?!golden)"],
   },

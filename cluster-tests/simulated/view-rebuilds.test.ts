@@ -1,10 +1,11 @@
 // The rebuild of views that follow the earlier rules. Their descriptors are those that 2aff1fc wrote into a backup.
 import { expect, test, vi } from "vitest"
-import { PREDECESSOR_LIFETIME_MS } from "../../coordinator/view-jobs/view-rebuilds.ts"
+import { PREDECESSOR_LIFETIME_MS, ViewRebuilds } from "../../coordinator/view-jobs/view-rebuilds.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { keyspaceElements } from "../../cql/describe/describe-elements.ts"
 import { SchemaSandbox } from "../../cql/schema/sandbox.ts"
-import type { SchemaDescriptor } from "../../data/schema.ts"
+import type { SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
+import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { OUTDATED_ANSWERS, OUTDATED_ROWS, UNAFFECTED_VIEWS } from "../stored-data/outdated-views.ts"
 import { storedDataOf } from "../stored-data/stored-data.ts"
@@ -208,4 +209,26 @@ test("a rebuild can be paused, but not cancelled, and WAIT FOR VIEW names it", a
   await session.operate("pause", { job })
   await expect(session.operate("cancel", { job })).rejects.toThrow("The rebuild of a view cannot be cancelled")
   await expect(session.run("WAIT FOR VIEW ks.sent_per_shop USING TIMEOUT 1s")).rejects.toThrow("it is being rebuilt")
+})
+
+test("a stored condition on a static column stays in the definition, and is logged", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const { cluster } = session
+  await session.run("CREATE TABLE k.s (p int, c int, s int STATIC, PRIMARY KEY (p, c))")
+  const where = "p IS NOT NULL AND c IS NOT NULL AND s IS NOT NULL"
+  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT p, c FROM k.s WHERE ${where} PRIMARY KEY (c, p)`)
+  // The earlier release accepted this view with an option, too.
+  const { metadata } = cluster.node(1)
+  const { schemaEpoch, schemaDescriptor } = metadata.current()
+  const withOption = (table: TableDescriptor): TableDescriptor =>
+    (table.view === null ? table : { ...table, view: { ...table.view, maintenance: maintenanceOf(table) } })
+  const keyspaces = schemaDescriptor.keyspaces.map((each) => ({ ...each, tables: each.tables.map(withOption) }))
+  const schema = { ...schemaDescriptor, keyspaces }
+  await cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema }))
+  await cluster.sleep(3000)
+  expect(cluster.table("k", "v").view?.whereClause).toBe(where)
+  const log = vi.fn<(line: string) => void>()
+  new ViewRebuilds({ metadata, clock: cluster.simulation.clock, log, isLeader: () => true, reportBug: () => undefined })
+    .follow(metadata.current())
+  expect(log.mock.calls).toEqual([[expect.stringContaining("k.v ignores IS NOT NULL on static column s")]])
 })

@@ -4,10 +4,12 @@
 //   HOST-ID/TABLE-ID/N.sst       the SSTables of each node, without those of views and indexes
 //
 // Format 1 has the files of every node. Format 2 adds `gaps` and `ownedRanges`, and is written only when nodes are
-// missing, so that a release that would restore it without a warning refuses it.
+// missing, so that a release that would restore it without a warning refuses it. Format 3 has the same fields, and is
+// written only when a view has rules that older releases would not follow.
 //
 // Drawbacks: it holds every replica's copy, and nothing is shared between two backups.
 import { existsSync, readFileSync } from "node:fs"
+import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
 import type { RolesDescriptor } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { fileNameFault } from "../../storage/directory/file-name.ts"
@@ -17,6 +19,7 @@ import type { BackupRange, BackupRing } from "./backup-ring.ts"
 
 export const BACKUP_FORMAT = 1
 export const PARTIAL_BACKUP_FORMAT = 2
+export const VIEW_RULES_BACKUP_FORMAT = 3
 
 export interface BackupManifest {
   readonly format: number
@@ -42,6 +45,12 @@ export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> & NodeFiles & 
   readonly ring?: BackupRing
 }
 
+/** The lowest format that keeps releases which would misread the backup from restoring it. */
+export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
+  if (viewWithNewRules(schema) !== null) return VIEW_RULES_BACKUP_FORMAT
+  return isPartial ? PARTIAL_BACKUP_FORMAT : BACKUP_FORMAT
+}
+
 export function manifestPath(directory: string): string {
   return `${directory}/backup.json`
 }
@@ -61,8 +70,8 @@ export function readManifest(directory: string): BackupManifest {
   const path = manifestPath(directory)
   if (!existsSync(path)) throw new Error(`${directory} is no complete backup: it has no backup.json`)
   const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest
-  if (manifest.format !== BACKUP_FORMAT && manifest.format !== PARTIAL_BACKUP_FORMAT) {
-    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${PARTIAL_BACKUP_FORMAT}`)
+  if (![BACKUP_FORMAT, PARTIAL_BACKUP_FORMAT, VIEW_RULES_BACKUP_FORMAT].includes(manifest.format)) {
+    throw new Error(`${path} has format ${manifest.format}; this release reads up to ${VIEW_RULES_BACKUP_FORMAT}`)
   }
   return manifest
 }

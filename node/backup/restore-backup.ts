@@ -6,6 +6,7 @@
 //    replicas' copies merge, and a restore that was interrupted is run again.
 // 4. The cluster gets views and roles. Views are built from their tables, and verified.
 import { setTimeout } from "node:timers/promises"
+import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/view-jobs/job-status.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { RowMutation } from "../../data/row-parts.ts"
@@ -36,10 +37,23 @@ export async function restoreBackup(target: Target, directory: string, replicati
   for (const { items } of mutationsIn(directory, manifest)) rows += items
   const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
   const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
+  const view = viewWithNewRules(manifest.schema)
+  if (view !== null) await checkUpgraded(target, view)
   await askNode(target, "restoretables", factor, definitions)
   for (const body of inRequests(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
   await askNode(target, "restorerest", factor, definitions)
   return { rows, manifest }
+}
+
+/** An upgraded node checks the other members itself. An older one would accept the view, but lacks this operation. */
+async function checkUpgraded(target: Target, view: string): Promise<void> {
+  try {
+    await askNode(target, "restorecheck", [])
+  } catch (error) {
+    if (!(error as Error).message.startsWith("there is no operation")) throw error
+    const message = `Restoring materialized view ${view} requires every node to be upgraded`
+    throw new Error(`${message}: ${target.host} runs an older release`, { cause: error })
+  }
 }
 
 /** Waits for the build of each view that follows its writes, and yields its name when it is verified. Throws when one differs. */

@@ -16,7 +16,7 @@ import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../nodetool/ask.ts"
 import { type BackupGaps, gapsOf, joined } from "./backup-gaps.ts"
 import {
-  BACKUP_FORMAT, type BackupManifest, type NodeBackup, type NodeFiles, PARTIAL_BACKUP_FORMAT, manifestPath, partsOf,
+  type BackupManifest, type NodeBackup, type NodeFiles, formatOf, manifestPath, partsOf,
 } from "./backup-manifest.ts"
 import type { BackupRing, RingMember } from "./backup-ring.ts"
 import { reachableNodes } from "./reachable-nodes.ts"
@@ -53,8 +53,9 @@ export async function takeBackup(given: readonly Target[], directory: string): P
     const [{ schema, roles }] = parts
     const nodes = parts.map((part) => filesOf(part, ring))
     const gaps = ring === null ? null : gapsOf(ring, parts.map(({ hostId }) => hostId))
-    const manifest = { format: BACKUP_FORMAT, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
-    writeManifest(directory, gaps === null ? manifest : { ...manifest, format: PARTIAL_BACKUP_FORMAT, gaps })
+    const format = formatOf(schema, gaps !== null)
+    const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
+    writeManifest(directory, gaps === null ? manifest : { ...manifest, gaps })
     return { bytes: sizes.reduce((sum, size) => sum + size), heldMs, nodes: parts.length, gaps }
   } finally {
     for (const verb of ["backuprelease", "clearsnapshot"]) await everywhere(verb).catch(() => undefined)

@@ -1,7 +1,8 @@
 // A node's steps of a restore (backup/restore-backup.ts). Tables keep their ids, which rows and views refer to.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
-import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
 import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
 import { withAllViewsCurrent } from "../../cql/views/view-copies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
@@ -25,6 +26,8 @@ const RETRY_MS = 500
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
 export const RESTORE_CONTROLS: Controls = withAllData({
+  // Older releases lack it, which tells the command that they would not check the rules of views.
+  restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL }),
   restoretables: async (node, parameters, body) => {
     const { now, schema, isBegun } = await planOf(node, parameters, body)
     if (isBegun) return
@@ -71,9 +74,9 @@ async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return withAllViewsCurrent(schema)
-  const newer = schema.keyspaces.flatMap(({ tables }) => tables).find(({ view }) => view?.rules !== undefined)
-  if (newer === undefined) return schema
-  throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer.keyspace}.${newer.name}`))
+  const newer = viewWithNewRules(schema)
+  if (newer === null) return schema
+  throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer}`))
 }
 
 /** Ids name the folders of tables and indexes on every node. */

@@ -7,8 +7,10 @@ const FILE = "identity"
 /**
  * Of all that is in the data directory. It rises when an earlier release would take what it finds for less than there is.
  * 2: the metadata state may be behind, and the rest of the changes in the metadata log.
+ * 3: the schema has had a view with newer rules. Until then a directory stays at 2, so that an upgrade can be undone.
  */
-const FORMAT_VERSION = 2
+const FORMAT_VERSION = 3
+const FIRST_FORMAT_VERSION = 2
 /** Peers refuse a process that counts fewer starts than an earlier one. An old copy that is kept skips so many. */
 const FORGOTTEN_STARTS = 1000
 
@@ -37,11 +39,17 @@ export async function openIdentity(disk: Disk, directory: string, clusterName: s
     }
   }
   const identity: Identity = {
-    formatVersion: FORMAT_VERSION,
+    formatVersion: Math.max(known?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
     clusterName,
     hostId: known?.hostId ?? random.uuid(),
     incarnation: (known?.incarnation ?? 0) + (mayBeCopy ? FORGOTTEN_STARTS : 1),
   }
   await writeStateFile(disk, directory, FILE, identity)
   return identity
+}
+
+/** Makes older releases refuse the directory. Resolves once that is durable. */
+export async function closeToOlderReleases(disk: Disk, directory: string, identity: Identity): Promise<void> {
+  if (identity.formatVersion === FORMAT_VERSION) return
+  await writeStateFile(disk, directory, FILE, { ...identity, formatVersion: FORMAT_VERSION })
 }

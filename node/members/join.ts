@@ -15,6 +15,7 @@ import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/featur
 import type { MoveChange } from "../../coordinator/cluster/move.ts"
 import { mayBegin } from "../../coordinator/cluster/moves.ts"
 import { takesPendingRange } from "../../coordinator/cluster/pending-ranges.ts"
+import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -165,6 +166,8 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
     const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
     return leader === undefined ? ["later", "no node leads the cluster at the moment"] : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
   }
+  const tooOld = whyTooOld(metadata.state().schema, asked.featureLevel ?? FEATURE_LEVEL.none)
+  if (tooOld !== null) return ["refused", `This node cannot be a member: ${tooOld}`]
   if (known === undefined && question.hasJoined) return ["refused", "This node has left the cluster, and does not come back with what it had"]
   if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
   // An earlier attempt to take the same place, whose disk is lost as well.

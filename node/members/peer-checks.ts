@@ -5,8 +5,11 @@
 //   admitted    handled             the link drops, or it restarts: unchecked. It is absent for too long: refused
 //   refused     dropped             the verdict is sent once a second, and may be withdrawn. The link drops: unchecked
 //
+// A peer whose release is too old for the schema stays unchecked. It would not understand a verdict.
+//
 // The payload of VERB.hello is the JSON of hello.ts. The flag WANTS_REPLY asks for the receiver's hello.
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { whyTooOld } from "../../coordinator/cluster/required-release.ts"
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import { LANE } from "../../runtime/network.ts"
 import { contradicts } from "../metadata/history.ts"
@@ -34,6 +37,8 @@ export interface PeerChecksOptions {
   admittedUnchecked(node: number): void
   /** A peer that was admitted is refused. */
   refused(node: number): void
+  /** A peer's release is too old for the schema. Called once, until the peer has been upgraded. */
+  tooOld(node: number, reason: string): void
 }
 
 interface Checked {
@@ -54,6 +59,7 @@ export class PeerChecks {
   readonly #checked = new Map<number, Checked>()
   readonly #keptRuns = new Map<number, number>()
   readonly #held = new Map<number, Held>()
+  readonly #tooOld = new Set<number>()
 
   constructor(options: PeerChecksOptions) {
     const { router } = options
@@ -70,6 +76,7 @@ export class PeerChecks {
   /** Whether the heartbeat counts. Each one confirms that the peer is still the process and the history that passed. */
   admitsHeartbeat({ from, bytes, epoch }: Message, { level, run, age, term, timeline }: PeerStamp): boolean {
     const { metadata, ages, admittedUnchecked } = this.#options
+    if (this.#shutsOut(from, level)) return false
     const checked = this.#checked.get(from)
     if (level === FEATURE_LEVEL.none) {
       if (this.#checked.delete(from) || !this.#admitted.has(from)) {
@@ -103,6 +110,19 @@ export class PeerChecks {
       if (checked.verdict?.why !== "diverged") this.#judge(node, checked.hello)
       this.#sendHello(node, 0)
     }
+  }
+
+  #shutsOut(node: number, level: number): boolean {
+    const { metadata, tooOld } = this.#options
+    const reason = whyTooOld(metadata.state().schema, level)
+    if (reason === null) {
+      this.#tooOld.delete(node)
+      return false
+    }
+    if (!this.#tooOld.has(node)) tooOld(node, reason)
+    this.#tooOld.add(node)
+    this.#reset(node)
+    return true
   }
 
   #receive({ from, flags, bytes, at }: Message): void {

@@ -1,0 +1,79 @@
+// Once a view follows rules that an older release does not know, such a release must not take part in the cluster.
+import { expect, test, vi } from "vitest"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import type { SchemaDescriptor } from "../../data/schema.ts"
+import { formatOf } from "../../node/backup/backup-manifest.ts"
+import { runControl } from "../../node/controls/controls.ts"
+import { askByAddress } from "../../node/members/ask-by-address.ts"
+import { encodeControl } from "../../node/metadata/control-message.ts"
+import type { Identity } from "../../node/members/identity.ts"
+import { readStateFile } from "../../node/state-file.ts"
+import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { ViewSession } from "./view-session.ts"
+
+const NEW_RULES = "CREATE MATERIALIZED VIEW k.g AS SELECT count(*) FROM k.t WHERE b IS NOT NULL GROUP BY a"
+
+test("a node of an older release cannot join", async () => {
+  const session = await ViewSession.start(0)
+  const { cluster } = session
+  await session.run(NEW_RULES)
+  const leader = cluster.running.find(({ metadata }) => metadata.isLeader)!.parts.config
+  const { featureLevel: _, ...member } = cluster.state.nodes[0]!
+  const old = { ...member, node: 0, hostId: "old", listenAddress: "127.0.0.9", nativeAddress: "127.0.0.9", tokens: [] }
+  const asker = cluster.running.find(({ metadata }) => !metadata.isLeader)!.parts
+  const question = encodeControl(["join", JSON.stringify(old), 2, false, "", false])
+  const answer = await cluster.wait(askByAddress(asker.network, leader.broadcastAddress, leader.listenPort, question))
+  expect(answer).toEqual(["refused", expect.stringContaining("materialized view k.g requires")])
+})
+
+test("a member that was downgraded is shut out until it is upgraded again", async () => {
+  const warnings: string[] = []
+  const session = await ViewSession.start(0, { warned: (_, line) => warnings.push(line) })
+  const { cluster } = session
+  await session.run(NEW_RULES)
+  const { peerChecks, heartbeats } = cluster.node(1).parts
+  const admits = peerChecks.admitsHeartbeat.bind(peerChecks)
+  const downgrade = vi.spyOn(peerChecks, "admitsHeartbeat").mockImplementation((message, stamp) =>
+    admits(message, message.from === 3 ? { ...stamp, level: FEATURE_LEVEL.none } : stamp))
+  await cluster.sleep(5000)
+  expect([peerChecks.isAdmitted(3), heartbeats.isAlive(3)]).toEqual([false, false])
+  expect(warnings.filter((line) => line.includes("materialized view k.g requires"))).toHaveLength(1)
+  downgrade.mockRestore()
+  await cluster.sleep(5000)
+  expect(heartbeats.isAlive(3)).toBe(true)
+})
+
+test("the data directory is closed to older releases from then on, and not before", async () => {
+  const session = await ViewSession.start(0, { nodes: 1 }, 1)
+  const { cluster } = session
+  const formatVersion = (): number => {
+    const { ports, config } = cluster.node(1).parts
+    return (readStateFile(ports.disk, `${config.dataDirectory}/identity`) as Identity).formatVersion
+  }
+  await session.createView()
+  expect(formatVersion()).toBe(2)
+  await session.run(NEW_RULES)
+  await cluster.sleep(1000)
+  expect(formatVersion()).toBe(3)
+  await session.run("DROP MATERIALIZED VIEW k.g")
+  cluster.kill(1)
+  await cluster.restart(1)
+  expect(formatVersion()).toBe(3)
+})
+
+test("a backup with such a view has a newer format, and is not restored beside an old node", async () => {
+  const source = await ViewSession.start(0, { nodes: 1 }, 1)
+  await source.createView()
+  const schemaOf = (): SchemaDescriptor => source.cluster.node(1).metadata.current().schemaDescriptor
+  expect([formatOf(schemaOf(), false), formatOf(schemaOf(), true)]).toEqual([1, 2])
+  await source.run(NEW_RULES)
+  expect([formatOf(schemaOf(), false), formatOf(schemaOf(), true)]).toEqual([3, 3])
+
+  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2 })
+  const { parts, metadata } = cluster.node(1)
+  vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
+  const body = Buffer.from(JSON.stringify({ schema: schemaOf(), roles: metadata.current().roles }))
+  await expect(cluster.wait(runControl(parts, "restoretables", new URLSearchParams(), body)))
+    .rejects.toThrow("Restoring materialized view k.g requires every node to be upgraded")
+  expect(cluster.state.schema.keyspaces).toEqual([])
+})
