@@ -136,7 +136,9 @@ test("groups of any size are found in both orders, in pages and behind filters; 
     ["WHERE p = 0 AND c IN (0, 3, 9)", "ORDER BY c DESC"], ["WHERE p = 0 AND c > 0 AND c <= 4", ""], ["WHERE p > 0 AND c >= 3", "ALLOW FILTERING"],
   ]
   for (const [where, rest] of clauses) {
-    const expected = await ints(`SELECT p, c, sum(n) FROM k.w ${where} GROUP BY p, c HAVING count(*) != 16 ${rest}`)
+    // Read backwards, a table spells a group as its last row does. A view has one spelling in both directions.
+    const query = `SELECT p, c, sum(n) FROM k.w ${where} GROUP BY p, c HAVING count(*) != 16`
+    const expected = rest === "ORDER BY c DESC" ? (await ints(query)).toReversed() : await ints(`${query} ${rest}`)
     for (const pageSize of [1, 2, 100]) expect(await ints(`SELECT p, c, s FROM k.wv ${where} ${rest}`, { pageSize }), `${where} ${rest}`).toEqual(expected)
   }
   await run("CREATE MATERIALIZED VIEW k.whole AS SELECT count(*) FROM k.t WHERE n > 1 HAVING count > 1")
