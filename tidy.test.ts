@@ -123,13 +123,14 @@ test("the lock file names the optional packages of every platform, without which
 
 test("every package of the lock file has its integrity", () => {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as { packages: Record<string, { integrity?: string }> }
-  expect(Object.keys(packages).filter((path) => path !== "" && packages[path]?.integrity === undefined)).toEqual([])
+  const inThisRepository = ["", "node_modules/belvedere-toolchain", "toolchain"]
+  expect(Object.keys(packages).filter((path) => packages[path]?.integrity === undefined)).toEqual(inThisRepository)
 })
 
 test("package.json says of every install script whether it runs: two would compile C++ that nobody needs", () => {
   const read = (name: string): unknown => JSON.parse(readFileSync(join(root, name), "utf8"))
   const { packages } = read("package-lock.json") as { packages: Record<string, { hasInstallScript?: true }> }
   const { allowScripts = {} } = read("package.json") as { allowScripts?: object }
-  const names = Object.keys(packages).filter((path) => packages[path]?.hasInstallScript).map((path) => path.replace(/.*node_modules\//, ""))
+  const names = Object.keys(packages).filter((path) => path !== "" && packages[path]?.hasInstallScript).map((path) => path.replace(/.*node_modules\//, ""))
   expect(Object.keys(allowScripts)).toEqual(names)
 })

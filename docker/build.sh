@@ -17,10 +17,9 @@ stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 npm run --silent build >&2
 mkdir "$stage/empty"
-cp -R dist package.json package-lock.json LICENSE docker "$stage/"
+cp -R dist package.json package-lock.json LICENSE docker toolchain "$stage/"
 # The packages of the image's platform, whatever this machine is.
 (cd "$stage" && npm ci --omit=dev --ignore-scripts --prefer-offline --loglevel=error --os=linux --libc=glibc)
-# The image brings its own Node.js: the packages that pin one for npm scripts are left out.
-rm -rf "$stage"/node_modules/node-* "$stage/node_modules/.bin"
+rm -rf "$stage/node_modules/.bin"
 # Podman keeps the health check only in this format; Docker knows no other.
 BUILDAH_FORMAT=docker "$cli" build --quiet --build-arg "BASE=$base" --tag "$tag" --file docker/Dockerfile "$stage"

@@ -1,18 +1,19 @@
 #!/usr/bin/env node
-// The first file that runs, in plain JavaScript, so that an older Node.js gets one clear sentence and not a syntax error.
+// The first file that runs. It is plain JavaScript, so that an older Node.js can hand the command over to Node.js 24.
 import * as module from "node:module"
 import { join } from "node:path"
+import { fileURLToPath } from "node:url"
 
-const major = Number(process.versions.node.split(".")[0])
-if (major < 24) {
-  console.error(`Belvedere needs Node.js 24 or newer, and this is ${process.version}: run it through npm or npx (the right one is installed with the package), or install Node.js 24.`)
-  process.exit(1)
-}
-// The compiled form of every module is kept on disk: the second start loads in half the time.
-module.enableCompileCache()
-const bundle = await findBundle()
-if (bundle === null) await (await import("./main.ts")).main(process.argv)
-else {
+// The version is tested here, not by launcher/private-node.mjs, so that a usual start loads no further module.
+if (Number.parseInt(process.versions.node) < 24) (await import("./launcher/relaunch.mjs")).relaunch(fileURLToPath(import.meta.url))
+else await run()
+
+async function run() {
+  if (process.env.BELVEDERE_RELAUNCHED !== undefined) (await import("./launcher/relaunch.mjs")).endWithWrapper()
+  // The compiled form of every module is kept on disk: the second start loads in half the time.
+  module.enableCompileCache()
+  const bundle = await findBundle()
+  if (bundle === null) return (await import("./main.ts")).main(process.argv)
   const scripts = new (await import("../runtime/real/run-script.ts")).Scripts()
   process.once("exit", () => scripts.keep("ended"))
   await scripts.run(join(bundle, process.argv[2] === "node" ? "whole.cjs" : "main.cjs")).main(process.argv)

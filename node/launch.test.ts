@@ -24,17 +24,25 @@ function launch(node: string, words: readonly string[]): { readonly status: numb
   return spawnSync(node, [...words, LAUNCHER, "start", "--no-such-option"], { encoding: "utf8" })
 }
 
-test("an older Node.js gets one sentence", () => {
-  expect(launch(process.execPath, ["--import", PRETEND])).toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(SENTENCE) })
+const STARTED = { status: 1, stderr: expect.stringContaining("unknown option '--no-such-option'") }
+
+test("an older Node.js hands the command over to the pinned one", () => {
+  expect(launch(process.execPath, ["--import", PRETEND])).toMatchObject(STARTED)
 })
 
 const machine = machineNode()
 test.runIf(machine !== null && machine.major < 24)("and so does one that cannot read the sources", () => {
-  expect(launch(machine!.path, [])).toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(SENTENCE) })
+  expect(launch(machine!.path, [])).toMatchObject(STARTED)
+})
+
+test("where there is no build to download, an older Node.js gets one sentence", () => {
+  const elsewhere = `${PRETEND}; Object.defineProperty(process, "arch", { value: "s390x" })`
+  expect(launch(process.execPath, ["--import", elsewhere]))
+    .toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(SENTENCE) })
 })
 
 test("this one starts the command line", () => {
-  expect(launch(process.execPath, [])).toMatchObject({ status: 1, stderr: expect.stringContaining("unknown option '--no-such-option'") })
+  expect(launch(process.execPath, [])).toMatchObject(STARTED)
 })
 
 test("what users get wrong is a sentence, not a stack", () => {

@@ -3,60 +3,24 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
-import { delimiter, join, resolve } from "node:path"
+import { delimiter, join } from "node:path"
 import { promisify } from "node:util"
-import { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { survivors } from "../processes/launcher.ts"
+import { MACHINE_PATH, ROOT, exitOf, npm, printed, runOnMachine, withClient } from "./installed.ts"
 
-const ROOT = resolve(import.meta.dirname, "../..")
 const folder = mkdtempSync(join(tmpdir(), "belvedere-package-"))
 const data = join(folder, "data")
-/** Without this checkout's node_modules/.bin, which npm and vitest put first. */
-const machinePath = (process.env["PATH"] ?? "").split(delimiter).filter((entry) => !entry.includes("node_modules")).join(delimiter)
 const processes: ChildProcess[] = []
 let packedFiles: readonly string[]
 
-async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("npm_")))
-  const { stdout } = await promisify(execFile)("npm", words, { cwd, env: { ...env, PATH: machinePath }, timeout: 120_000 })
-  return stdout
-}
-
 /** As npx and npm scripts run it: the folder's node_modules/.bin first on the path. */
 function belvedere(...words: readonly string[]): ChildProcess {
-  const path = join(folder, "node_modules/.bin") + delimiter + machinePath
+  const path = join(folder, "node_modules/.bin") + delimiter + MACHINE_PATH
   const child = spawn("belvedere", words, { cwd: folder, env: { ...process.env, PATH: path }, stdio: ["ignore", "pipe", "inherit"] })
   processes.push(child)
   return child
-}
-
-function exitOf(child: ChildProcess): Promise<number | null> {
-  return new Promise((resolve) => (child.exitCode === null && child.signalCode === null ? child.once("exit", resolve) : resolve(child.exitCode)))
-}
-
-/** Resolves when the process has printed a text that matches. */
-function printed(child: ChildProcess, pattern: RegExp): Promise<string> {
-  return new Promise((resolve, reject) => {
-    let text = ""
-    child.stdout?.setEncoding("utf8").on("data", (piece: string) => {
-      text += piece
-      const match = pattern.exec(text)
-      if (match !== null) resolve(match[0])
-    })
-    child.once("exit", (code) => reject(new Error(`ended with code ${code}:\n${text}`)))
-  })
-}
-
-async function withClient<T>(contactPoint: string, work: (client: Client) => Promise<T>): Promise<T> {
-  const client = new Client({ contactPoints: [contactPoint], localDataCenter: "datacenter1" })
-  try {
-    await client.connect()
-    return await work(client)
-  } finally {
-    await client.shutdown()
-  }
 }
 
 beforeAll(async () => {
@@ -80,7 +44,7 @@ test("the tarball holds the program and nothing that only tests use", () => {
 
 test("installed it takes at most 25 MB beside Node.js", () => {
   const files = readdirSync(join(folder, "node_modules"), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && !/node_modules\/node-(bin|darwin|linux|win)/.test(entry.parentPath))
+    .filter((entry) => entry.isFile() && !/belvedere\/\.node\//.test(entry.parentPath))
   const bytes = files.reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).size, 0)
   expect(bytes).toBeLessThanOrEqual(25e6)
 })
@@ -93,6 +57,18 @@ test("belvedere/cdc is there to import", async () => {
 test("npx runs the bin under the Node.js that came with the package", async () => {
   // The command line answers only under Node.js 24.
   expect(await npm(folder, "exec", "--offline", "--", "belvedere", "--help")).toContain("Usage: belvedere")
+})
+
+test("startCluster works under the machine's own Node.js, and leaves nothing running", async () => {
+  const script = `import { startCluster } from "belvedere"
+    const cluster = await startCluster({ nodes: 2, activity: true })
+    await cluster.execute("SELECT nothing FROM system.local").catch(({ message }) => console.log(message))
+    await cluster.kill("node2")
+    console.log(cluster.contactPoints.length, Array.isArray(await cluster.activity()))
+    await cluster.stop()
+    await cluster.heal().catch(({ message }) => console.log(message))`
+  const output = await runOnMachine(folder, "node", "--input-type=module", "-e", script)
+  expect(output).toMatch(/Undefined column name nothing.*\n2 true\nthe cluster is stopped\n$/)
 })
 
 test("the examples run as a user's own files, and the declarations fit them", async () => {
@@ -135,7 +111,7 @@ test("an installed node flushes in its worker, and an installed cluster finds th
 
   // npx runs it in a shell, which takes the signal and ends alone.
   const npx = spawn("npx", ["--offline", "belvedere", "start", "--nodes", "1", "--empty", "--json", "--data", data, "--first-address", FIRST_ADDRESS], {
-    cwd: folder, env: { ...process.env, PATH: machinePath }, stdio: ["ignore", "pipe", "inherit"],
+    cwd: folder, env: { ...process.env, PATH: MACHINE_PATH }, stdio: ["ignore", "pipe", "inherit"],
   })
   processes.push(npx)
   const { nodes } = JSON.parse(await printed(npx, /^\{.*\}$/m)) as { nodes: { pid: number }[] }

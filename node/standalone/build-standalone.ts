@@ -25,9 +25,9 @@ console.log(`${output}: ${(statSync(output).size / 1e6).toFixed(1)} MB`)
 /** What an installation has, from the root, without Node.js, types and source maps. */
 function programFiles(): string[] {
   const json = (name: string): unknown => JSON.parse(readFileSync(join(ROOT, name), "utf8"))
-  const { files, optionalDependencies: runtimes } = json("package.json") as { files: string[]; optionalDependencies: object }
+  const { files } = json("package.json") as { files: string[] }
   const { packages } = json("package-lock.json") as { packages: Record<string, { dev?: boolean }> }
-  const needed = Object.keys(packages).filter((path) => path !== "" && packages[path]?.dev !== true && !(relative("node_modules", path) in runtimes))
+  const needed = Object.keys(packages).filter((path) => path !== "" && packages[path]?.dev !== true)
   const all = ["package.json", ...files.filter((name) => name !== "docs"), ...needed].map((name) => join(ROOT, name)).filter(existsSync).flatMap(filesOf)
   return [...new Set(all)].map((path) => relative(ROOT, path)).filter((path) => !/\.(map|d\.[cm]?ts)$/.test(path)).sort()
 }

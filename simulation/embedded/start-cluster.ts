@@ -1,8 +1,8 @@
 // What `import ... from "belvedere"` gives: a cluster in memory for an application's tests.
 //
 // It runs in a thread of its own, out of reach of the test's fake timers and of whatever blocks the test's thread.
-import { Worker } from "node:worker_threads"
 import type { Activity, NodeName } from "../public-types.ts"
+import { startHost } from "./cluster-host.ts"
 
 export type {
   Activity, Client, ConsistencyName, NodeName, ResultSet, StatementFailure, UserWorkload, WorkloadStep,
@@ -49,7 +49,6 @@ export interface EmbeddedCluster extends AsyncDisposable {
 
 /** Resolves when all nodes serve clients, on free ports of loopback. When it rejects, nothing is left running. */
 export async function startCluster({ nodes = 1, schema = "", activity = false, ...others }: ClusterOptions = {}): Promise<EmbeddedCluster> {
-  if (Number.parseInt(process.versions.node) < 24) throw new Error(`Belvedere needs Node.js 24 or newer, and this is ${process.version}`)
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50) throw new RangeError("nodes: expected a whole number from 1 to 50")
   const { call, stop } = startThread({ nodes, activity })
@@ -80,30 +79,27 @@ export async function startCluster({ nodes = 1, schema = "", activity = false, .
 }
 
 function startThread(workerData: object): { call<T = void>(...message: unknown[]): Promise<T>; stop(): Promise<void> } {
-  const file = new URL(`./cluster-thread${import.meta.url.endsWith(".ts") ? ".ts" : ".js"}`, import.meta.url)
-  // The options of the test's process, such as its loaders, are not meant for the cluster.
-  const worker = new Worker(file, { workerData, execArgv: [] })
-  let waiting: PromiseWithResolvers<unknown> | null = null
+  const host = startHost(workerData)
+  let waiting: { resolve(value: unknown): void; reject(error: Error): void } | null = null
   let last: Promise<unknown> = Promise.resolve()
   let ended: Error | null = null
   const end = (error: Error): void => {
     ended ??= error
     waiting?.reject(ended)
   }
-  worker.on("error", end).on("exit", () => end(new Error("the cluster is stopped")))
-  worker.on("message", ({ value, error }: { value?: unknown; error?: string }) =>
+  host.events.on("error", end).on("exit", () => end(new Error("the cluster is stopped")))
+  host.events.on("message", ({ value, error }: { value?: unknown; error?: string }) =>
     (error === undefined ? waiting?.resolve(value) : waiting?.reject(new Error(error))))
   return {
     call<T>(...message: unknown[]) {
       const answer = last.then(() => {
         if (ended !== null) throw ended
-        worker.postMessage(message)
-        waiting = Promise.withResolvers()
-        return waiting.promise as Promise<T>
+        host.send(message)
+        return new Promise<T>((resolve, reject) => (waiting = { resolve, reject }))
       })
       last = answer.catch(() => undefined)
       return answer
     },
-    stop: async () => void (await worker.terminate()),
+    stop: host.stop,
   }
 }
