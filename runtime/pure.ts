@@ -3,7 +3,9 @@
 import { Buffer, isUtf8 } from "node:buffer"
 import { createCipheriv, createDecipheriv, createHash, createHmac, hash as hashOnce } from "node:crypto"
 import { createRequire } from "node:module"
-import { constants, crc32 as zlibCrc32, deflateSync, inflateSync, zstdCompressSync, zstdDecompressSync } from "node:zlib"
+import { constants, crc32 as zlibCrc32, deflateSync, inflateSync } from "node:zlib"
+// `belvedere/cdc` runs in the user's Node.js, and version 20 would fail on a named import of the Zstandard functions.
+import * as zlib from "node:zlib"
 import { Lz4, MAX_BYTES as LZ4_MAX_BYTES } from "./lz4.ts"
 import { isSnappyBlock } from "./snappy-block.ts"
 
@@ -174,11 +176,11 @@ export function stopWords(language: string): ReadonlySet<string> {
 
 /** A Zstandard frame; `level` from -131072 to 22. */
 export function zstdCompress(bytes: Uint8Array, level: number): Buffer {
-  return zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: level } })
+  return zlib.zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: level } })
 }
 /** What a Zstandard frame holds. Throws when it is damaged or holds more than `maxSize` bytes. */
 export function zstdDecompress(bytes: Uint8Array, maxSize: number): Buffer {
-  return zstdDecompressSync(bytes, { maxOutputLength: maxSize })
+  return zlib.zstdDecompressSync(bytes, { maxOutputLength: maxSize })
 }
 
 /** A zlib stream (RFC 1950). */

@@ -93,13 +93,18 @@ test("an installed node flushes in its worker, and an installed cluster finds th
   await printed(one, /Starting listening for CQL clients.*/)
   await withClient(`${FIRST_ADDRESS}:9042`, async (client) => {
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-    await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, a text)")
+    await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, a text) WITH cdc = true")
     const text = "x".repeat(10_000)
     for (let id = 0; id < 300; id++) await client.execute("INSERT INTO ks.t (id, a) VALUES (?, ?)", [id, text], { prepare: true })
   })
   one.kill("SIGTERM")
   expect(await exitOf(one)).toBe(0)
   expect(readdirSync(data, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".sst"))).not.toEqual([])
+  const countChanges = `import { readChanges } from "belvedere/cdc"
+    const ids = new Set()
+    for await (const change of readChanges("data/node1")) ids.add(change.key.id)
+    console.log(String(ids.size))`
+  expect(await runOnMachine(folder, "node", "--input-type=module", "-e", countChanges)).toBe("300\n")
 
   const cluster = belvedere("start", "--nodes", "1", "--empty", "--json", "--data", data, "--first-address", FIRST_ADDRESS)
   const { contactPoints } = JSON.parse(await printed(cluster, /^\{.*\}$/m)) as { contactPoints: string[] }
