@@ -57,10 +57,6 @@ export class ScriptSandbox implements ScriptHost {
     this.#budget = new CallBudget(deps)
   }
 
-  get limits(): ScriptLimits {
-    return this.#deps.limits
-  }
-
   begin(): void {
     this.#budget.reset()
   }

@@ -20,7 +20,6 @@ export interface ScriptDefinition {
 export type Script = (args: readonly (Uint8Array | null)[]) => Buffer | null
 
 export interface ScriptHost {
-  readonly limits: ScriptLimits
   /** Throws ScriptError when the body is not of its language. The same definition again costs a look-up. */
   compile(definition: ScriptDefinition): Script
   /** The calls that follow are of another request, or another row: together they may take as long as one call. */

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
-import { DEFAULT_SCRIPT_LIMITS } from "../scripts/script-host.ts"
 import { Pace } from "./pace.ts"
 import { SelectSandbox } from "./select-sandbox.ts"
 
@@ -10,7 +9,7 @@ function commands(count: number, microsPerRow: (row: number) => number): number[
   let micros = 1
   let rows = 0
   let begun = 0
-  const scripts = { begin: () => void begun++, compile: () => () => null, limits: DEFAULT_SCRIPT_LIMITS }
+  const scripts = { begin: () => void begun++, compile: () => () => null }
   const pace = new Pace({ functions: { nowMicros: () => micros, randomBytes: () => Buffer.alloc(0), scripts }, first: 1 })
   pace.start()
   return Array.from({ length: count }, () => {
@@ -53,7 +52,7 @@ class SlowTable extends SelectSandbox {
       this.microsByCommand[this.commands.length] = (this.microsByCommand[this.commands.length] ?? 0) + micros
       return value
     }
-    const scripts = { begin: () => {}, compile: () => script, limits: DEFAULT_SCRIPT_LIMITS }
+    const scripts = { begin: () => {}, compile: () => script }
     this.functions = { nowMicros: () => this.#micros, randomBytes: () => Buffer.alloc(0), scripts }
     this.run("CREATE TABLE t (p int, c int, v int, s int STATIC, PRIMARY KEY (p, c))")
     this.run("CREATE FUNCTION f (x int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return x'")
@@ -74,9 +73,8 @@ test.each([
   expect(table.microsByCommand.filter((micros) => micros > 200_000)).toEqual([])
 })
 
-test("a page of very many slow rows fails, and smaller pages of them do not", () => {
+test("the function timeout holds for each row, not for a page or an aggregate", () => {
   const table = new SlowTable(600, () => 150_000)
-  expect(() => table.select("SELECT sum(f(v)) FROM t")).toThrow("ran longer than 10000ms for one page")
-  expect(table.commands.length).toBeLessThan(70)
-  expect(table.selectPaged("SELECT f(v) FROM t", [], 50)).toHaveLength(600)
+  expect(table.select("SELECT sum(f(v)) FROM t").rows).toEqual([[(599 * 600) / 2]])
+  expect(table.selectPaged("SELECT f(v) FROM t", [], 5000)).toHaveLength(600)
 })

@@ -42,9 +42,7 @@ export class SelectPlan implements ReadPlan {
     const values = orderValues(options.values, this.#variables.specifications())
     const pooled = this.#pool.pop()
     this.#pooledBytes -= pooled?.keptBytes ?? 0
-    const run =
-      pooled ??
-      new SelectRun(this.definition, (finished) => this.#release(finished), this.#variables.userFunctions[0])
+    const run = pooled ?? new SelectRun(this.definition, (finished) => this.#release(finished))
     run.start(values, options, nowSeconds)
     const { join, sizes } = this.definition
     return join === null ? run : new JoinedSelect(join, run, sizes)

@@ -21,7 +21,7 @@ import { EmptyKeyError, InvalidRequestError, ProtocolError } from "../errors.ts"
 import type { Select } from "../plan.ts"
 import type { BoundValues, QueryOptions } from "../request.ts"
 import { topKWarnings } from "./select-ann.ts"
-import { type CalledFunction, Pace } from "./pace.ts"
+import { Pace } from "./pace.ts"
 import { Page } from "./select-page.ts"
 import { type PagingState, decodePagingState, encodePagingState } from "./paging-state.ts"
 import type { SelectDefinition } from "./select-definition.ts"
@@ -84,11 +84,11 @@ export class SelectRun implements Select, FiguresSink {
   /** Refused when reading begins, so that the warnings come with the error. */
   #isPagedAndSorted = false
 
-  constructor(definition: SelectDefinition, release: (run: SelectRun) => void, called?: CalledFunction) {
+  constructor(definition: SelectDefinition, release: (run: SelectRun) => void) {
     this.#definition = definition
     this.#release = release
     this.#page = new Page(definition)
-    this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows, called)
+    this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows)
   }
 
   /** What an idle run keeps from being freed: its last answer, and the largest row that it read. */
@@ -189,7 +189,6 @@ export class SelectRun implements Select, FiguresSink {
       this.#command = null
       return null
     }
-    this.#pace?.checkDeadline()
     const { table, reversed, sizes: { selectCommandRows: maxRows } } = this.#definition
     const after = this.#hasPosition ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() } : null
     const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
