@@ -104,7 +104,10 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
     )
   }
   const parameters = term.arguments.map((argument, index) => {
-    const type = found.argumentTypes[index] as CqlType
+    const declared = found.argumentTypes[index] as CqlType
+    // An argument is one value, like a frozen one: none of its fields can be left unset.
+    const isLiteral = argument.kind === "udt" || argument.kind === "typeHint"
+    const type = isLiteral && declared.kind === "udt" ? { ...declared, frozen: true } : declared
     return compileTerm(argument, pseudoReceiver(receiver, `arg${index}(${qualifiedName(found).toLowerCase()})`, type), context)
   })
   const call = (values: BoundValues): Buffer | null => {
