@@ -112,6 +112,14 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
   onCollections("N conditions with CONTAINS on N elements", (size) =>
     `UPDATE ks.t SET v = 1 WHERE p = 1 IF ${list(size, (i) => `l CONTAINS ${i}`, " AND ")}`),
   onCollections("N selected elements of a map", (size) => `SELECT ${list(size, (i) => `m[${i}]`)} FROM ks.t`),
+  onCollections("N selected slices of a map", (size) => `SELECT ${list(size, (i) => `m[${i}..${i}]`)} FROM ks.t`),
+  onCollections("write times of N elements of a map", (size) =>
+    `SELECT ${list(size, (i) => `writetime(m[${i}])`)} FROM ks.t`),
+  withLongKey("a view with N restricted key columns", (key, size) =>
+    `SELECT p, ${key} FROM ks.t WHERE ${list(size, (i) => `c${i} >= 0`, " AND ")} PRIMARY KEY (${key}, p)`),
+  withLongKey("a view grouped by N columns", (key) => `SELECT ${key}, count(*) FROM ks.t GROUP BY ${key}`),
+  withLongKey("a join view with N key columns", (key) =>
+    `SELECT a.p, v, ${key} FROM ks.t a JOIN ks.r b ON a.p = b.p PRIMARY KEY (p, ${key})`),
   {
     name: "ALTER TABLE that drops and adds N columns",
     size: 400,
@@ -147,6 +155,17 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
     },
   },
 ]
+
+/** Creates a view of a table with N clustering columns, which `key` lists. */
+function withLongKey(name: string, select: (key: string, size: number) => string): GrowthWorkload {
+  const prepare: GrowthWorkload["prepare"] = async ({ query }, size) => {
+    const key = list(size, (i) => `c${i}`)
+    await query(`CREATE TABLE ks.t (p int, ${list(size, (i) => `c${i} int`)}, PRIMARY KEY (p, ${key}))`)
+    await query("CREATE TABLE ks.r (p int PRIMARY KEY, v int)")
+    return () => query(`CREATE MATERIALIZED VIEW ks.v AS ${select(key, size)}`)
+  }
+  return { name, size: 500, prepare }
+}
 
 /** One statement on a row with a list and a map of N elements each. */
 function onCollections(name: string, statement: (size: number) => string): GrowthWorkload {

@@ -60,7 +60,9 @@ function threadCpuMs(): number {
 }
 
 async function startNode(): Promise<GrowthNode> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, simulation: JOBS, warned: () => undefined })
+  const cluster = await SimulatedCluster.start({
+    seed: 1, nodes: 1, simulation: JOBS, warned: () => undefined, configure: () => ({ hasViewExtensions: true }),
+  })
   const client = cluster.client(1)
   const query: GrowthNode["query"] = (text) => cluster.wait(client.query(text))
   await query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")

@@ -79,6 +79,9 @@ function buildShape(view: TableSchema): ViewShape {
   assert(descriptor !== null, `${view.keyspace}.${view.name} is a view`)
   const contextOf = columnMap(descriptor.context)
   const contextProjections = projectionsOf(descriptor.context, false)
+  // A base column may be in the key twice; its first place counts.
+  const keyIndexOf = new Map(descriptor.keyColumns.map((id, index) => [id, index] as const).toReversed())
+  const computed = new Map(descriptor.computed?.map((column) => [column.id, column]))
   const selectedOf = columnMap(descriptor.selected)
   const virtualOf = columnMap(descriptor.virtual)
   const elementsOf = ({ column }: ViewFilter): ColumnId | undefined =>
@@ -92,12 +95,12 @@ function buildShape(view: TableSchema): ViewShape {
     newKeys: descriptor.newKeyColumns.map((baseColumn) => {
       const contextColumn = contextOf.get(baseColumn)
       assert(contextColumn !== undefined, "every new key column is in the context")
-      return { baseColumn, keyIndex: descriptor.keyColumns.indexOf(baseColumn), contextColumn }
+      return { baseColumn, keyIndex: keyIndexOf.get(baseColumn) ?? -1, contextColumn }
     }),
     filters: descriptor.filters.filter((filter) => elementsOf(filter) === undefined)
-      .map((filter) => filterShape(view, filter, descriptor.keyColumns, contextOf)),
+      .map((filter) => filterShape(view, filter, keyIndexOf.get(filter.column) ?? -1, { contextOf, computed })),
     nonEmpty: descriptor.filters.flatMap((filter) => elementsOf(filter) ?? []),
-    computed: new Map(descriptor.computed?.map((column) => [column.id, column])),
+    computed,
     contextOf,
     selectedOf,
     virtualOf,
@@ -136,11 +139,13 @@ function columnMap(pairs: readonly { readonly base: ColumnId; readonly view: Col
   return new Map(pairs.map(({ base, view }) => [base, view]))
 }
 
-function filterShape(view: TableSchema, filter: ViewFilter, keyColumns: readonly ColumnId[], contextOf: ReadonlyMap<ColumnId, ColumnId>): FilterShape {
-  const keyIndex = keyColumns.indexOf(filter.column)
+function filterShape(
+  view: TableSchema, filter: ViewFilter, keyIndex: number,
+  { contextOf, computed }: Pick<ViewShape, "contextOf" | "computed">,
+): FilterShape {
   const contextColumn = contextOf.get(filter.column) ?? -1
-  const computed = view.view?.computed?.find(({ id }) => id === filter.column)
-  const holder = computed ?? (keyIndex >= 0 ? [...view.partitionKey, ...view.clustering][keyIndex] : view.columnById[contextColumn])
+  const inKey = view.partitionKey[keyIndex] ?? view.clustering[keyIndex - view.partitionKey.length]
+  const holder = computed.get(filter.column) ?? (keyIndex >= 0 ? inKey : view.columnById[contextColumn])
   assert(holder !== undefined && holder !== null, "every filter column is in the key or in the context")
   const operand = Buffer.from(filter.value, "base64")
   return { baseColumn: filter.column, keyIndex, contextColumn, accepts: condition(filter.operator, holder.type, operand) }

@@ -1,5 +1,7 @@
 // Short statements whose work grows with a power of their length: each is answered at once, or refused.
-import { beforeAll, expect, test } from "vitest"
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest"
+import { nativeType } from "../../data/types/type-name.ts"
+import { operationsOf } from "../../data/types/type-operations.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { ClientResult } from "../../simulation/simulated-client.ts"
 
@@ -49,6 +51,22 @@ test("thousands of conditions on one collection are each tested", async () => {
   const update = `UPDATE ks.lists SET v = 1 WHERE k = 1 IF ${numbers.map((n) => `l CONTAINS ${n}`).join(" AND ")}`
   expect((await ask(update)).rows[0]?.[0]?.[0]).toBe(1)
   for (const absent of [-1, 3000]) expect((await ask(`${update} AND l CONTAINS ${absent}`)).rows[0]?.[0]?.[0]).toBe(0)
+})
+
+test("write times of many elements and slices of one map take a search each", async () => {
+  const keys = Array.from({ length: 500 }, (_, index) => index - 100)
+  const writes = keys.filter((key) => key % 2 === 0)
+    .map((key) => `UPDATE ks.maps USING TIMESTAMP ${1000 + key} SET m[${key}] = 0 WHERE k = 1;`)
+  await ask("CREATE TABLE ks.maps (k int PRIMARY KEY, m map<int, int>)")
+  await ask(`BEGIN BATCH ${writes.join(" ")} APPLY BATCH`)
+  const compare = vi.spyOn(operationsOf(nativeType("int")), "compare")
+  onTestFinished(() => compare.mockRestore())
+  const times = async (selector: (key: number) => string): Promise<(number | null)[] | undefined> =>
+    (await ask(`SELECT ${keys.map(selector).join()} FROM ks.maps`)).rows[0]?.map((time) => time?.readInt32BE(4) ?? null)
+  expect(await times((key) => `writetime(m[${key}])`)).toEqual(keys.map((key) => (key % 2 === 0 ? 1000 + key : null)))
+  expect(await times((key) => `maxwritetime(m[${key - 2}..${key}])`)).toEqual(keys.map((key) => 1000 + (key & ~1)))
+  expect(compare.mock.calls.length).toBeGreaterThan(keys.length)
+  expect(compare.mock.calls.length).toBeLessThan(60 * keys.length)
 })
 
 test("tables gain, rename and lose thousands of columns in single statements", async () => {

@@ -71,12 +71,11 @@ function checkViews(table: TableSchema, key: Buffer, row: Row): void {
   if (table.views.length === 0) return
   const primaryKey = [...partitionKeyValues(table, key), ...decodeClustering(row.clustering)]
   const columns = [...table.partitionKey, ...table.clustering]
+  const values = new Map<number, Uint8Array | undefined>(columns.map(({ id }, index) => [id, primaryKey[index]]))
+  for (const { column, path, value } of row.cells) if (path === null) values.set(column, value ?? NO_VALUE)
   for (const view of table.views) {
     const shape = viewShape(view)
-    const viewKey = shape.keyColumns.map((id) => {
-      const index = columns.findIndex((column) => column.id === id)
-      return index >= 0 ? (primaryKey[index] as Buffer) : (row.cells.find((cell) => cell.column === id && cell.path === null)?.value ?? NO_VALUE)
-    })
+    const viewKey = shape.keyColumns.map((id) => values.get(id) ?? NO_VALUE)
     const excess = viewKeyExcess(viewKey, shape)
     if (excess !== null) throw new InvalidRequestError(`Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`)
   }

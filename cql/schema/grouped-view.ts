@@ -35,8 +35,8 @@ export function isGrouped({ groupBy, having, primaryKey }: CreateViewStatement):
 export function rowsOfGroups(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   const { keys, computed } = groupedOf(statement, from)
   const groupKey = keyOfGroups(statement, [...keys.keys()])
-  const isInKey = (column: string): boolean => [...keys.values()].some((node) => isSame(node, columnNode(column)))
-  const rest = rowKeyOf(from).filter((name) => !isInKey(name))
+  const grouped = new Set([...keys.values()].map((node) => expressionCql(node)))
+  const rest = rowKeyOf(from).filter((name) => !grouped.has(expressionCql(columnNode(name))))
   const selected = new Map(keys)
   const read = [...computed.map(({ selectable }) => selectable), ...operandsOf(statement, computed)].flatMap(columnsIn)
   for (const name of [...rest, ...read]) {
@@ -105,14 +105,18 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
   }
   const keys = new Map<string, Selectable>()
   const plain = selectors.filter(({ selectable }) => !hasAggregate(selectable))
-  const used = groupBy.map((node) => {
-    const selector =
-      plain.find((each) => node.kind === "column" && selectorName(each) === node.name) ??
-      plain.find(({ selectable }) => isSame(selectable, node)) ?? { selectable: node, alias: null, text: expressionCql(node) }
+  // Of several selectors with one name or text, the first counts.
+  const byName = new Map(plain.toReversed().map((selector) => [selectorName(selector), selector]))
+  const byText = new Map(plain.toReversed().map((selector) => [expressionCql(selector.selectable), selector]))
+  const used = new Set<Selector>()
+  for (const node of groupBy) {
+    const text = expressionCql(node)
+    const aliased = node.kind === "column" ? byName.get(node.name) : undefined
+    const selector = aliased ?? byText.get(text) ?? { selectable: node, alias: null, text }
     if (keys.has(selectorName(selector))) throw twoColumns(view.name, selectorName(selector))
     keys.set(selectorName(selector), selector.selectable)
-    return selector
-  })
+    used.add(selector)
+  }
   if (groupBy.length === 0) {
     // Drivers take it that every view has a partition key.
     let name = "scope"
@@ -120,7 +124,7 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
     while (taken.has(name)) name += "_"
     keys.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
   }
-  return { keys, computed: selectors.filter((selector) => !used.includes(selector)) }
+  return { keys, computed: selectors.filter((selector) => !used.has(selector)) }
 }
 
 /** As PRIMARY KEY says, else the first name alone is the partition key. */
@@ -128,7 +132,8 @@ function keyOfGroups({ groupBy, primaryKey, view }: CreateViewStatement, names: 
   if (primaryKey.partitionKey.length === 0) return { partitionKey: names.slice(0, 1), clustering: names.slice(1) }
   if (groupBy.length === 0) throw new InvalidRequestError(`Materialized view '${view.name}' with HAVING and a PRIMARY KEY needs GROUP BY`)
   const key = [...primaryKey.partitionKey, ...primaryKey.clustering]
-  if (key.length === names.length && key.every((name) => names.includes(name))) return primaryKey
+  const grouped = new Set(names)
+  if (key.length === names.length && key.every((name) => grouped.has(name))) return primaryKey
   throw new InvalidRequestError(`The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY (${names.join(", ")})`)
 }
 

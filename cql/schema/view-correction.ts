@@ -10,20 +10,25 @@ import { rowKeyOf } from "../views/view-source.ts"
 export function correctedView(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   const plain = (name: string): Selector => selectorOf(columnNode(name), name)
   const given = statement.selectors ?? from.columns.map(({ name }) => plain(name))
-  const nameInView = (name: string): string => given.find(({ selectable }) => selectable.kind === "column" && selectable.name === name)?.alias ?? name
-  const meant = (names: readonly string[]): string[] => names.map((name) => (given.map(selectorName).includes(name) ? name : nameInView(name)))
+  const aliases = new Map(given.toReversed().flatMap(({ selectable, alias }) =>
+    (selectable.kind === "column" ? [[selectable.name, alias] as const] : [])))
+  const selected = new Set(given.map(selectorName))
+  const nameInView = (name: string): string => aliases.get(name) ?? name
+  const meant = (names: readonly string[]): string[] =>
+    names.map((name) => (selected.has(name) ? name : nameInView(name)))
   const { partitionKey, clustering } = statement.primaryKey
   const primaryKey = correctedKey({ partitionKey: meant(partitionKey), clustering: meant(clustering) }, rowKeyOf(from).map(nameInView))
   if (statement.selectors === null && from.statics.length === 0) return { ...statement, primaryKey }
-  const unselected = [...primaryKey.partitionKey, ...primaryKey.clustering].filter((name) => !given.map(selectorName).includes(name))
+  const unselected = [...primaryKey.partitionKey, ...primaryKey.clustering].filter((name) => !selected.has(name))
   const isStatic = (name: string): boolean => from.columnByName.get(name)?.kind === "static"
   const selectors = [...given, ...unselected.map(plain)].filter(({ selectable }) => !columnsIn(selectable).some(isStatic))
   return { ...statement, primaryKey, selectors }
 }
 
 function correctedKey({ partitionKey, clustering }: PrimaryKeyDefinition, baseKey: readonly string[]): PrimaryKeyDefinition {
-  const partition = [...new Set(partitionKey)]
-  return { partitionKey: partition, clustering: [...new Set([...clustering, ...baseKey])].filter((name) => !partition.includes(name)) }
+  const partition = new Set(partitionKey)
+  const others = [...new Set([...clustering, ...baseKey])].filter((name) => !partition.has(name))
+  return { partitionKey: [...partition], clustering: others }
 }
 
 /** The statement, without its options. */

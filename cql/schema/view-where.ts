@@ -70,7 +70,7 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
     filters.push(filter)
     texts.push(text)
   }
-  const open = keyNames.filter((name) => !restricted.has(name) && isUnderOwnName(selection, name))
+  const open = underOwnNames(selection, keyNames).filter((name) => !restricted.has(name))
   if (isExtended && !mustStayOpen(relations, selection, source, keyNames)) {
     for (const name of open) texts.push(`${quoteIdentifier(name)} IS NOT NULL`)
   }
@@ -97,8 +97,10 @@ function mustStayOpen(
     kind === "isNotNull" && !key.has(column) && from.columnByName.has(column))
 }
 
-function isUnderOwnName({ written }: ViewSelection, name: string): boolean {
-  return written === null || written.selectors.some((selector) => selector.name === name && selector.text === quoteIdentifier(name))
+function underOwnNames({ written }: ViewSelection, names: readonly string[]): readonly string[] {
+  if (written === null) return names
+  const own = new Set(written.selectors.flatMap(({ name, text }) => (text === quoteIdentifier(name) ? [name] : [])))
+  return names.filter((name) => own.has(name))
 }
 
 /** With IS NOT NULL for the sources of computed columns, and without it wherever the key or another filter implies it. */

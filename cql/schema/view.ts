@@ -204,7 +204,8 @@ function viewDirections(statement: CreateViewStatement): ReadonlyMap<string, boo
 
 function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSource, maxAdded: number): void {
   const { base } = source
-  const missing = [...base.partitionKey, ...base.clustering].filter(({ id }) => !key.includes(id)).map(({ name }) => name)
+  const inKey = new Set(key)
+  const missing = [...base.partitionKey, ...base.clustering].filter(({ id }) => !inKey.has(id)).map(({ name }) => name)
   if (missing.length > 0) {
     throw new InvalidRequestError(`Cannot create materialized view '${view}' without primary key columns ${missing.join(", ")} from base table '${base.name}'`)
   }

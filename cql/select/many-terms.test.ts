@@ -10,12 +10,12 @@ const joined = (item: (index: number) => string, separator = ", "): string => nu
 
 afterEach(() => vi.restoreAllMocks())
 
-/** The rows of the SELECT. Fails if it compares ints more than a few dozen times for each of SIZE items. */
-function selectCheaply(sandbox: SelectSandbox, text: string): readonly (readonly unknown[])[] {
+/** The rows of the SELECT. Fails if it compares ints more than a few dozen times for each search of SIZE items. */
+function selectCheaply(sandbox: SelectSandbox, text: string, searches = 1): readonly (readonly unknown[])[] {
   const compare = vi.spyOn(operationsOf(nativeType("int")), "compare")
   const { rows } = sandbox.select(text)
   expect(compare.mock.calls.length).toBeGreaterThanOrEqual(SIZE)
-  expect(compare.mock.calls.length).toBeLessThan(40 * SIZE)
+  expect(compare.mock.calls.length).toBeLessThan(40 * SIZE * searches)
   compare.mockRestore()
   return rows
 }
@@ -42,6 +42,13 @@ function collections(): SelectSandbox {
 test("elements of one map, each row with its own", () => {
   const rows = selectCheaply(collections(), `SELECT ${joined((index) => `m[${index}]`)} FROM t`)
   expect(rows).toEqual([0, 1].map((c) => numbers(SIZE).map((key) => (key % 2 === 0 ? key / 2 + c : null))))
+})
+
+test("slices of one map", () => {
+  const rows = selectCheaply(collections(), `SELECT ${joined((index) => `m[${index}..${index + 2}]`)} FROM t`, 2)
+  const slice = (from: number, c: number): Map<number, number> =>
+    new Map([from, from + 1, from + 2].filter((key) => key % 2 === 0).map((key) => [key, key / 2 + c]))
+  expect(rows).toEqual([0, 1].map((c) => numbers(SIZE).map((from) => slice(from, c))))
 })
 
 test("more selected columns than 15 bits can number", () => {

@@ -1,6 +1,7 @@
 // writetime(), maxwritetime() and ttl(): what the cells of a column say beside their values. A collection or user type
 // that is not frozen has many cells: then the result is a list, or the latest time.
 import { Buffer, assert } from "../../runtime/pure.ts"
+import { partitionPoint } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { asWritten, isCounterType } from "../../data/counters.ts"
 import { CELL_KIND, type Cell } from "../../data/row.ts"
@@ -55,7 +56,7 @@ function attributeExpression(column: ColumnSchema, node: CellAttributeNode, comp
   if (operand.kind === "field") {
     const name = `${attribute}(${compiler.compile(operand).name})`
     const index = indexOfField((column.type as Extract<CqlType, { kind: "udt" }>).fields, operand.field)
-    return single(attribute, name, slot, (cell) => fieldIndex(cell) === index)
+    return single(attribute, name, slot, (cells) => cells.filter((cell) => fieldIndex(cell) === index))
   }
   return attributeOfElements(attribute, column, slot, operand as Extract<Selectable, { kind: "element" | "slice" }>, compiler)
 }
@@ -63,19 +64,35 @@ function attributeExpression(column: ColumnSchema, node: CellAttributeNode, comp
 function attributeOfElements(attribute: Attribute, column: ColumnSchema, slot: number, operand: Extract<Selectable, { kind: "element" | "slice" }>, compiler: TermCompiler): Expression {
   const name = `${attribute}(${compiler.compile(operand).name})`
   const [keyType, noun] = column.type.kind === "map" ? [column.type.key, "key"] : [(column.type as Extract<CqlType, { kind: "set" }>).element, "value"]
-  const compare = compareValues(keyType)
-  const limit = (term: Term, accepts: (order: number) => boolean): Matches => {
+  const bound = (term: Term | null): ((scope: Scope) => Buffer | null) => {
+    if (term === null) return () => null
     const index = compiler.term(term, keyType, `${noun}(${column.name})`)
-    return ({ path }, scope) => {
-      const wanted = scope.terms[index] ?? null
-      if (wanted === null) return operand.kind === "slice"
-      return accepts(compare(path as Uint8Array, 0, (path as Uint8Array).length, wanted, 0, wanted.length))
-    }
+    return (scope) => scope.terms[index] ?? null
   }
-  if (operand.kind === "element") return single(attribute, name, slot, limit(operand.key, (order) => order === 0))
-  const from = operand.from === null ? ALL : limit(operand.from, (order) => order >= 0)
-  const to = operand.to === null ? ALL : limit(operand.to, (order) => order <= 0)
-  return { ...attributeOfColumn(attribute, column, slot, (cell, scope) => from(cell, scope) && to(cell, scope)), name }
+  if (operand.kind === "element") {
+    const key = bound(operand.key)
+    return single(attribute, name, slot, (cells, scope) => {
+      const wanted = key(scope)
+      return wanted === null ? [] : cellsBetween(keyType, cells, wanted, wanted)
+    })
+  }
+  const [from, to] = [bound(operand.from), bound(operand.to)]
+  const chosen: ChooseCells = (cells, scope) => cellsBetween(keyType, cells, from(scope), to(scope))
+  return { ...attributeOfColumn(attribute, column, slot, chosen), name }
+}
+
+/** By the live cells of one row's collection, into which a statement may look thousands of times. */
+const sortedCells = new WeakMap<readonly Cell[], readonly Cell[]>()
+
+/** The cells whose paths are within both inclusive bounds. A null bound is open. */
+function cellsBetween(type: CqlType, cells: readonly Cell[], lower: Buffer | null, upper: Buffer | null): Cell[] {
+  let sorted = sortedCells.get(cells)
+  if (sorted === undefined) sortedCells.set(cells, (sorted = sortByPath(type, cells)))
+  const compare = compareValues(type)
+  const order = ({ path }: Cell, bound: Buffer): number =>
+    compare(path as Uint8Array, 0, (path as Uint8Array).length, bound, 0, bound.length)
+  const start = lower === null ? 0 : partitionPoint(sorted, (cell) => order(cell, lower) < 0)
+  return sorted.slice(start, upper === null ? undefined : partitionPoint(sorted, (cell) => order(cell, upper) <= 0))
 }
 
 type Attribute = CellAttributeNode["attribute"]
@@ -90,24 +107,26 @@ function attributeOfFrozen(attribute: Attribute, column: ColumnSchema, slot: num
   return { type: whole.type, name: `${attribute}(${part.name})`, evaluate: (scope) => (isThere(scope) ? whole.evaluate(scope) : null) }
 }
 
-type Matches = (cell: Cell, scope: Scope) => boolean
-const ALL: Matches = () => true
+type ChooseCells = (cells: readonly Cell[], scope: Scope) => readonly Cell[]
+const ALL: ChooseCells = (cells) => cells
 
-/** `matches`: which cells of a collection count. */
-function attributeOfColumn(attribute: Attribute, column: ColumnSchema, slot: number, matches = ALL): Expression {
+/** `choose`: which cells of a collection count. */
+function attributeOfColumn(attribute: Attribute, column: ColumnSchema, slot: number, choose = ALL): Expression {
   const name = `${attribute}(${column.name})`
   if (isCounterType(column.type)) return counterAttribute(attribute, name, slot)
-  if (!isMultiCell(column.type)) return single(attribute, name, slot, () => true)
+  if (!isMultiCell(column.type)) return single(attribute, name, slot, ALL)
   if (attribute === "maxwritetime") {
-    return { type: nativeType("bigint"), name, evaluate: (scope) => latest(scope.row.cells(slot).filter((cell) => matches(cell, scope))) }
+    return { type: nativeType("bigint"), name, evaluate: (scope) => latest(choose(scope.row.cells(slot), scope)) }
   }
   const type: CqlType = { kind: "list", element: attributeType(attribute), frozen: false }
-  return { type, name, evaluate: (scope) => attributeList(attribute, column.type, scope.row.cells(slot).filter((cell) => matches(cell, scope)), scope.nowSeconds) }
+  const evaluate = (scope: Scope): Buffer | null =>
+    attributeList(attribute, column.type, choose(scope.row.cells(slot), scope), scope.nowSeconds)
+  return { type, name, evaluate }
 }
 
-function single(attribute: Attribute, name: string, slot: number, matches: Matches): Expression {
+function single(attribute: Attribute, name: string, slot: number, choose: ChooseCells): Expression {
   const evaluate = (scope: Scope): Buffer | null => {
-    const cell = scope.row.cells(slot).find((candidate) => matches(candidate, scope))
+    const cell = choose(scope.row.cells(slot), scope)[0]
     return cell === undefined ? null : attributeOf(attribute, cell, scope.nowSeconds)
   }
   return { type: attributeType(attribute), name, evaluate }

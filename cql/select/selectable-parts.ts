@@ -4,7 +4,6 @@ import { pushAll } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { asBuffer } from "../functions/function.ts"
 import type { Expression, Scope } from "./select-expression.ts"
@@ -70,8 +69,6 @@ export function elementExpression(operand: Expression, key: (type: CqlType) => n
 
 export function sliceExpression(operand: Expression, from: (type: CqlType) => number | null, to: (type: CqlType) => number | null, text: string): Expression {
   const { key: keyType, stride } = keyAndResult(operand, "Slice")
-  const compare = compareValues(keyType)
-  const order = (a: Buffer, b: Buffer): number => compare(a, 0, a.length, b, 0, b.length)
   const fromIndex = from(keyType)
   const toIndex = to(keyType)
   return {
@@ -82,12 +79,10 @@ export function sliceExpression(operand: Expression, from: (type: CqlType) => nu
       if (value === null) return null
       const lower = fromIndex === null ? null : (scope.terms[fromIndex] ?? null)
       const upper = toIndex === null ? null : (scope.terms[toIndex] ?? null)
-      const parts = partsOf(scope, operand.type, value).parts as readonly Buffer[]
+      const unpacked = partsOf(scope, operand.type, value)
+      const parts = unpacked.parts as readonly Buffer[]
       const kept: Buffer[] = []
-      for (let at = 0; at < parts.length; at += stride) {
-        const key = parts[at] as Buffer
-        if ((lower === null || order(key, lower) >= 0) && (upper === null || order(key, upper) <= 0)) pushAll(kept, parts.slice(at, at + stride))
-      }
+      for (const at of unpacked.keysBetween(lower, upper)) pushAll(kept, parts.slice(at, at + stride))
       // A collection of many cells is null when it is empty, one that is frozen is not.
       return kept.length === 0 && isMultiCell(operand.type) ? null : packCollection(kept.length / stride, kept)
     },

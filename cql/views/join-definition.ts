@@ -28,7 +28,8 @@ export interface JoinDefinition {
 /** Throws InvalidRequestError. */
 export function joinDefinition(statement: CreateViewStatement, join: JoinClause, scope: JoinScope): JoinDefinition {
   const pairs = joinedPairs(join, scope)
-  const unjoinedKey = scope.columns.filter((each) => each.column.position >= 0 && !pairs.some((pair) => pair[each.side] === each))
+  const pairOf = new Map(pairs.flatMap((pair) => [[pair.left.fullName, pair], [pair.right.fullName, pair]] as const))
+  const unjoinedKey = scope.columns.filter(({ column, fullName }) => column.position >= 0 && !pairOf.has(fullName))
   const unmatched = unjoinedKey.filter(({ side }) => side === "right")
   if (join.isOuter && unmatched.length > 0) {
     throw new InvalidRequestError(
@@ -42,7 +43,7 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   const outputs = new Outputs(statement, scope, pairs)
   const partitionKey = statement.primaryKey.partitionKey.map((name) => {
     const output = outputs.inKey(name)
-    const pair = pairs.find(({ left, right }) => isColumn(output, left) || isColumn(output, right))
+    const pair = pairOf.get(columnNameOf(output))
     return { ...output, ...(pair ?? refuse("must have the joined columns as its partition key")) }
   })
   if (partitionKey.length !== pairs.length || new Set(partitionKey.map(({ left }) => left)).size !== pairs.length) {
@@ -58,7 +59,8 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   const key = [...partitionKey, ...clustering]
   if (new Set(key.map(({ name }) => name)).size < key.length) refuse("has a column twice")
   if (join.isOuter && key.flatMap(sidesOf).includes("right")) refuse("cannot have columns of the right table of a LEFT JOIN, which may be null")
-  if (!unjoinedKey.every((column) => clustering.some((output) => isColumn(output, column)))) refuse("must have the primary keys of both tables")
+  const clustered = new Set(clustering.map(columnNameOf))
+  if (!unjoinedKey.every(({ fullName }) => clustered.has(fullName))) refuse("must have the primary keys of both tables")
   if (clustering.some(({ side }, index) => side === "left" && clustering[index - 1]?.side === "right")) {
     refuse("must have the columns of the left table before those of the right one; swap the tables for the other order")
   }
@@ -86,14 +88,17 @@ function joinedPairs({ on }: JoinClause, scope: JoinScope): BySide<JoinColumn>[]
 /** What SELECT names, and the columns of the key that it leaves out. */
 class Outputs {
   readonly all: Output[] = []
-  readonly #names = new Set<string>()
+  readonly #byName = new Map<string, Output>()
+  /** The first output of each column, by the column's full name. */
+  readonly #byColumn = new Map<string, Output>()
   readonly #view: string
   readonly #scope: JoinScope
 
   constructor({ selectors, view }: CreateViewStatement, scope: JoinScope, pairs: readonly BySide<JoinColumn>[]) {
     this.#view = view.name
     this.#scope = scope
-    if (selectors === null) for (const column of scope.columns) if (!pairs.some(({ right }) => right === column)) this.#addColumn(column)
+    const repeated = new Set(pairs.map(({ right }) => right))
+    if (selectors === null) for (const column of scope.columns) if (!repeated.has(column)) this.#addColumn(column)
     for (const selector of selectors ?? []) {
       const expression = scope.qualify(selector.selectable)
       this.#add({ name: selectorName({ ...selector, selectable: scope.unqualify(expression) }), expression })
@@ -102,10 +107,10 @@ class Outputs {
 
   /** `written`: the name of a column of the view, or of one of the tables. */
   inKey(written: string): Output {
-    const own = this.all.find(({ name }) => name === written)
+    const own = this.#byName.get(written)
     if (own !== undefined) return own
     const column = this.#scope.find(written)
-    return this.all.find((output) => isColumn(output, column)) ?? this.#addColumn(column)
+    return this.#byColumn.get(column.fullName) ?? this.#addColumn(column)
   }
 
   #addColumn({ column, fullName }: JoinColumn): Output {
@@ -114,15 +119,17 @@ class Outputs {
 
   #add(output: Output): Output {
     checkColumnName(output.name)
-    if (this.#names.has(output.name)) throw twoColumns(this.#view, output.name)
-    this.#names.add(output.name)
+    if (this.#byName.has(output.name)) throw twoColumns(this.#view, output.name)
+    this.#byName.set(output.name, output)
+    if (!this.#byColumn.has(columnNameOf(output))) this.#byColumn.set(columnNameOf(output), output)
     this.all.push(output)
     return output
   }
 }
 
-function isColumn({ expression }: Output, { fullName }: JoinColumn): boolean {
-  return expression.kind === "column" && expression.name === fullName
+/** The full name of the column that the output is. Empty if it is computed. */
+function columnNameOf({ expression }: Output): string {
+  return expression.kind === "column" ? expression.name : ""
 }
 
 function namesOf(columns: readonly JoinColumn[]): string {

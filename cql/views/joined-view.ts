@@ -106,7 +106,8 @@ function sideStatement({ statement, join }: JoinInput, scope: JoinScope, definit
 }
 
 function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output[] {
-  return outputs.filter((output) => ![...partitionKey, ...clustering].some(({ name }) => name === output.name))
+  const key = new Set([...partitionKey, ...clustering].map(({ name }) => name))
+  return outputs.filter(({ name }) => !key.has(name))
 }
 
 /** Whether the view would have all rows of its table, in the same places. */

@@ -1,5 +1,6 @@
 // The parts of a collection or user type, for code that looks into one value many times: `m[1], m[2], ...` or
 // `IF l CONTAINS 1 AND l CONTAINS 2 ...`. The value is unpacked once, and sorted once it has been searched often.
+import { partitionPoint } from "../arrays.ts"
 import type { CqlType } from "../cql-type.ts"
 import { unpackCollection } from "./collections.ts"
 import { unpackTuple } from "./tuples.ts"
@@ -27,30 +28,56 @@ export class ValueParts {
 
   /** The position in `parts` of the first one that equals `wanted`, or -1. The stored order need not be sorted. */
   find(searched: Searched, wanted: Uint8Array): number {
+    const { first, stride, order } = this.#layout(searched)
+    if (++this.#searches <= LINEAR_SEARCHES) {
+      for (let at = first; at < this.parts.length; at += stride) if (order(at, wanted) === 0) return at
+      return -1
+    }
+    const sorted = this.#sortedPositions(searched)
+    const found = sorted[partitionPoint(sorted, (at) => order(at, wanted) < 0)]
+    return found !== undefined && order(found, wanted) === 0 ? found : -1
+  }
+
+  /** The positions in `parts` of the keys within both inclusive bounds, in their stored order. A null bound is open. */
+  keysBetween(lower: Uint8Array | null, upper: Uint8Array | null): number[] {
+    const { order } = this.#layout("keys")
+    const isBelow = (at: number): boolean => lower !== null && order(at, lower) < 0
+    const isUpToEnd = (at: number): boolean => upper === null || order(at, upper) <= 0
+    if (++this.#searches <= LINEAR_SEARCHES) {
+      return this.#positions("keys").filter((at) => !isBelow(at) && isUpToEnd(at))
+    }
+    const sorted = this.#sortedPositions("keys")
+    return sorted.slice(partitionPoint(sorted, isBelow), partitionPoint(sorted, isUpToEnd)).sort((a, b) => a - b)
+  }
+
+  #positions(searched: Searched): number[] {
+    const { first, stride } = this.#layout(searched)
+    const positions: number[] = []
+    for (let at = first; at < this.parts.length; at += stride) positions.push(at)
+    return positions
+  }
+
+  #sortedPositions(searched: Searched): readonly number[] {
+    const { order } = this.#layout(searched)
+    return (this.#sorted[searched] ??= this.#positions(searched).sort((a, b) => order(a, this.parts[b] as Buffer)))
+  }
+
+  #layout(searched: Searched): Layout {
     const type = this.#type
     assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
     const stride = type.kind === "map" ? 2 : 1
-    const first = searched === "values" ? stride - 1 : 0
     const compare = compareValues(type.kind !== "map" ? type.element : searched === "keys" ? type.key : type.value)
-    const parts = this.parts as readonly Buffer[]
     const order = (at: number, other: Uint8Array): number => {
-      const part = parts[at] as Buffer
+      const part = this.parts[at] as Buffer
       return compare(part, 0, part.length, other, 0, other.length)
     }
-    if (++this.#searches <= LINEAR_SEARCHES) {
-      for (let at = first; at < parts.length; at += stride) if (order(at, wanted) === 0) return at
-      return -1
-    }
-    this.#sorted[searched] ??= Array.from({ length: parts.length / stride }, (_, index) => first + index * stride)
-      .sort((a, b) => order(a, parts[b] as Buffer))
-    const sorted = this.#sorted[searched]
-    let low = 0
-    for (let high = sorted.length; low < high; ) {
-      const middle = (low + high) >>> 1
-      if (order(sorted[middle] as number, wanted) < 0) low = middle + 1
-      else high = middle
-    }
-    const found = sorted[low]
-    return found !== undefined && order(found, wanted) === 0 ? found : -1
+    return { first: searched === "values" ? stride - 1 : 0, stride, order }
   }
+}
+
+/** Where the searched parts lie, and how the one at a position compares with a value. */
+interface Layout {
+  readonly first: number
+  readonly stride: number
+  readonly order: (at: number, other: Uint8Array) => number
 }
