@@ -1,8 +1,11 @@
 // Refreshes of rows that are being written: every row that exists throughout is in the view exactly once afterwards.
-import { expect, test } from "vitest"
+import { expect, test, vi } from "vitest"
+import { JobPace } from "../../coordinator/views/job-pace.ts"
+import { ScrubWalk } from "../../coordinator/views/scrub-walk.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { operate, untilMembers } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 import { BY_A, ViewSession } from "./view-session.ts"
 
@@ -84,6 +87,31 @@ test.each([
   await stop()
 })
 
+test("a view has each busy row once after a build during which ranges have moved", async () => {
+  const session = await ViewSession.start(ROWS, { nodes: 4 }, 2)
+  const { cluster } = session
+  const { rest } = JobPace.prototype
+  const moved = Promise.withResolvers<void>()
+  const paused = vi.spyOn(JobPace.prototype, "rest").mockImplementation(function (this: JobPace, ...given) {
+    return moved.promise.then(() => rest.apply(this, given))
+  })
+  await session.run(`${BY_A} ${ON_DEMAND}`)
+  await operate(cluster, 4, "decommission")
+  await untilMembers(cluster, 3)
+  // The repair that goes by entry is the slower one of the two that follow.
+  const { fromView } = ScrubWalk.prototype
+  const slowed = vi.spyOn(ScrubWalk.prototype, "fromView").mockImplementation(function (this: ScrubWalk, ...given) {
+    return cluster.simulation.clock.sleep(300).then(() => fromView.apply(this, given))
+  })
+  const stop = startWriters(session, new SimulatedRandom("moved"))
+  moved.resolve()
+  paused.mockRestore()
+  await session.run("WAIT FOR VIEW k.v USING TIMEOUT 10s")
+  slowed.mockRestore()
+  await expectEachRowOnce(session, "v")
+  await stop()
+})
+
 test("a refresh of a join beside writers loses no row", async () => {
   const session = await ViewSession.start(ROWS)
   await session.run("CREATE TABLE k.names (a int PRIMARY KEY, name text)")
@@ -94,4 +122,27 @@ test("a refresh of a join beside writers loses no row", async () => {
   await stop()
   await session.run("WAIT FOR VIEW k.v")
   await expectEachRowOnce(session, "v")
+})
+
+test.each([
+  ["PRUNE MATERIALIZED VIEW k.v", ["1 9 1", "2 2 2", "3 8 3", "4 4 4"]],
+  ["PRUNE MATERIALIZED VIEW k.v WHERE a = 1", ["0 0 0", "1 9 1", "2 2 2", "3 3 3", "4 4 4"]],
+  ["PRUNE MATERIALIZED VIEW k.v WHERE p = 3", ["0 0 0", "1 1 1", "2 2 2", "3 8 3", "4 4 4"]],
+  ["REPAIR MATERIALIZED VIEW k.v WHERE a IN (1, 2)", ["0 0 0", "1 9 1", "2 2 20", "3 3 3", "4 4 4"]],
+  ["REPAIR MATERIALIZED VIEW k.v WHERE a = 8", ["0 0 0", "1 1 1", "2 2 2", "3 8 3", "4 4 4"]],
+])("%s leaves a row that has moved at one key", async (statement, expected) => {
+  const session = await ViewSession.start(5)
+  await session.createView(ON_DEMAND)
+  // Row 2 has a mask at the key 7 from here on.
+  for (const a of [7, 2]) {
+    await session.run(`UPDATE k.t SET a = ${a} WHERE p = 2`)
+    await session.run("REFRESH MATERIALIZED VIEW k.v")
+  }
+  await session.run("DELETE FROM k.t WHERE p = 0")
+  await session.run("UPDATE k.t SET a = 9 WHERE p = 1")
+  await session.run("UPDATE k.t SET b = 20 WHERE p = 2")
+  await session.run("UPDATE k.t SET a = 8 WHERE p = 3")
+  await session.run("INSERT INTO k.t (p, a, b) VALUES (5, 5, 5)")
+  expect(await session.one(statement)).toMatchObject({ state: "done" })
+  for (const node of [1, 2, 3]) expect(await session.shown("v", ONE, node)).toEqual(expected)
 })

@@ -212,12 +212,23 @@ export class JobShare {
       const { key, clustering } = scope.of === "view" ? place : baseKeyOf(base, place)
       return isInScope(scope, scope.of === "view" ? view : base, key, clustering)
     }
-    if (range === null) return true
+    if (range === null || this.#isSuperseded()) return true
     if (!(await rest(range.start, 0))) return false
     const order: WalkOrder = { mends: !isDryRun, counts, within, concurrency, wants, page }
-    if (this.#job.isByRow === true) return (this.#refresh ??= refresh.round(base, view)).walk(range, order)
+    const withKind: WalkOrder = kind === "prune" ? { ...order, only: "ghosts" } : order
+    if (this.#job.isByRow === true) {
+      this.#refresh ??= refresh.round(base, view)
+      return this.#refresh.walk(range, { ...withKind, isScopeOfView: scope?.of === "view" })
+    }
     if (step.of === "base") return walk.fromBase(base, [view], range, { ...order, only: "absent" })
-    return walk.fromView(view, range, kind === "prune" ? { ...order, only: "ghosts" } : order)
+    return walk.fromView(view, range, withKind)
+  }
+
+  /** The catch-up that the metadata log starts after a move goes by entry. One that goes by row does its work. */
+  #isSuperseded(): boolean {
+    const isCatchUp = (job: ViewJob): boolean => job.view === this.#job.view && job.isCatchUp === true
+    if (!isCatchUp(this.#job) || this.#job.isByRow === true) return false
+    return this.#deps.metadata.current().viewJobs.jobs.some((job) => isCatchUp(job) && job.isByRow === true)
   }
 
   /** Adds what a page has found. What a later round, or a page that is read twice, finds again counts once. */
@@ -290,6 +301,6 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
     return wanted.map((range) => ({ ...range, of, view, base }))
   }
   const ofView = isByRow === true ? [] : steps("view", rangesOf(snapshot, keyspace, (owners) => owners.includes(self)))
-  if (kind === "prune") return ofView
+  if (kind === "prune" && isByRow !== true) return ofView
   return [...ofView, ...steps("base", rangesOf(snapshot, keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within)))]
 }

@@ -107,8 +107,8 @@ export class ViewJobs {
     if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
     const startedAtMs = this.#nowMs()
     const dirty = request.kind === "refresh" && refresh !== "immediate" ? await this.#dirty(view, isComplete, startedAtMs) : {}
-    const isByRow = refresh !== "immediate" && !request.isDryRun && request.kind !== "prune"
-      && request.scope?.of !== "view" && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    const isByRow = refresh !== "immediate" && !request.isDryRun
+      && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
     const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }
     try {
       const control = rowsPerSecond === undefined ? {} : { rowsPerSecond }

@@ -174,20 +174,23 @@ export class ViewBuilder {
       if (!goesOn()) return false
       if (first === self) agreement.built(viewId, range)
     }
-    if (mayDiffer || changes() !== changesBefore) await this.#orderCatchUp(viewId)
+    const hasMoved = metadata.current().ringEpoch > view.descriptor.epoch
+    if (hasMoved || mayDiffer || changes() !== changesBefore) await this.#orderCatchUp(viewId, hasMoved)
     log(`Completed view build of ${view.keyspace}.${view.name}: ${rows} rows built here`)
     return true
   }
 
   /** Starts the repair that follows the build of a view that is not immediate, unless such a job is waiting already. */
-  async #orderCatchUp(id: TableId): Promise<void> {
+  async #orderCatchUp(id: TableId, hasMoved: boolean): Promise<void> {
     const { metadata, clock } = this.#options
     const { schema, viewJobs } = metadata.current()
     const view = schema.tableById(id)
     if (view === null || maintenanceOf(view).refresh === "immediate") return
     if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return
     const jobs = viewJobs.jobs.filter((job) => job.view === id && job.state === "running")
-    if (jobs.some(({ isByRow, scope }) => isByRow === true && scope === undefined)) return
+    const whole = jobs.filter(({ isByRow, kind, scope }) => isByRow === true && kind !== "prune" && scope === undefined)
+    // After a move only a catch-up keeps the one that goes by entry from working (view-jobs/job-share.ts).
+    if (whole.some(({ isCatchUp }) => isCatchUp === true || !hasMoved)) return
     const startedAtMs = Math.floor(clock.nowMicros() / 1000)
     const order: JobOrder = { kind: "repair", view: id, isDryRun: false, isCatchUp: true, isByRow: true, startedAtMs }
     await metadata.propose({ kind: "viewJob", step: "start", order, control: {} })

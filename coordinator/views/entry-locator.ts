@@ -7,10 +7,11 @@
 //   1   { u32 size, key, u32 size, clustering } of each entry, to the end
 import { ByteReader, ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { LocalStore, RowCursor, RowSink } from "../../data/local-store.ts"
-import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
+import { clusteringEnd, clusteringStart, decodeRow } from "../../data/row-format.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import { rangeContains, tokenOf } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
+import { isWitnessed } from "../../data/view-entry.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -39,6 +40,7 @@ interface Request {
   /** Both restrict the tokens of the base rows. */
   readonly buckets: string
   readonly range: TokenRange
+  readonly skipsMasks: boolean
 }
 
 interface Scan {
@@ -61,6 +63,7 @@ export interface LocatorOptions {
 
 export interface LocateOrder {
   readonly within: Buckets
+  readonly skipsMasks: boolean
   /** The tokens of the base rows. It may shrink while entries are found. */
   readonly range: () => TokenRange
   readonly found: (place: EntryPlace) => void
@@ -84,7 +87,8 @@ export class EntryLocator {
     const snapshot = metadata.current()
     const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
     const buckets = bucketsText(order.within)
-    const common = { ticket, requester: self, view: view.id, ringEpoch: snapshot.ringEpoch, buckets }
+    const { skipsMasks } = order
+    const common = { ticket, requester: self, view: view.id, ringEpoch: snapshot.ringEpoch, buckets, skipsMasks }
     let owners = ownersOf(snapshot, view.keyspace)
     for (let step = 0; owners.length > 0; step++) {
       const payload = Buffer.from(JSON.stringify({ ...common, step, range: order.range() } satisfies Request))
@@ -110,7 +114,7 @@ export class EntryLocator {
     const scan = this.#scanOf(request, snapshot, view)
     if (scan === null) return Buffer.from([STATE.unknown])
     const buckets = BigInt(request.buckets)
-    const sink = new PlaceSink(view, (place) => {
+    const sink = new PlaceSink(view, request.skipsMasks, (place) => {
       const { high, low } = tokenOf(baseKeyOf(base, place).key)
       return rangeContains(request.range, high, low) && (buckets & bucketOf(high)) !== 0n
         && snapshot.placement(base.keyspace, high, low).read[0] === request.requester
@@ -157,11 +161,13 @@ function readPlaces(view: TableSchema, answer: Buffer, found: (place: EntryPlace
 class PlaceSink implements RowSink {
   seen = 0
   readonly #view: TableSchema
+  readonly #skipsMasks: boolean
   readonly #wants: (place: EntryPlace) => boolean
   readonly #out = new ByteWriter()
   #key: Buffer = Buffer.alloc(0)
 
-  constructor(view: TableSchema, wants: (place: EntryPlace) => boolean) {
+  constructor(view: TableSchema, skipsMasks: boolean, wants: (place: EntryPlace) => boolean) {
+    this.#skipsMasks = skipsMasks
     this.#view = view
     this.#wants = wants
     this.#out.uint8(STATE.unknown)
@@ -177,6 +183,7 @@ class PlaceSink implements RowSink {
     this.seen++
     const clustering = bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))
     if (!this.#wants({ view: this.#view, key: this.#key, clustering })) return true
+    if (this.#skipsMasks && !isWitnessed(this.#view, decodeRow(new ByteReader(bytes, from)))) return true
     for (const part of [this.#key, clustering]) {
       this.#out.uint32(part.length)
       this.#out.bytes(part)

@@ -7,6 +7,8 @@
 // 2. It reads each row once, from all replicas.
 // 3. From that one state it gives the owners the row's entry, and after that a mask for each of its other keys.
 //
+// A job with a scope, or one that only prunes, selects rows by their entries, and moves each of these rows as a whole.
+//
 // INVARIANT: a window knows every key at which its remaining rows have an entry. Jobs on the same view take turns
 // page by page, and each adds the keys that it writes to the windows of the others.
 import type { RowView } from "../../data/local-store.ts"
@@ -15,7 +17,7 @@ import { encodeClustering } from "../../data/row-format.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { MAX_TOKEN, commonRange, compareTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { isWitnessed } from "../../data/view-entry.ts"
+import { entryVisible, isWitnessed } from "../../data/view-entry.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { ReadPosition } from "../reads/read-position.ts"
 import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
@@ -35,6 +37,11 @@ export interface RowRefreshOptions {
   readonly walk: ScrubWalk
   readonly failedRows: FailedRows
   readonly windowBytes: number
+}
+
+export interface RefreshOrder extends WalkOrder {
+  /** `wants` goes by the view's key, so it may accept only some of a row's entries. */
+  readonly isScopeOfView: boolean
 }
 
 /** What the jobs on one view share on this node. */
@@ -90,7 +97,7 @@ export class RefreshRound {
    * False: told to stop. Rejects with NotAgreedError or a RequestError. The round cannot go on after either.
    * REQUIRES: this node is the first replica of the range, which lies behind those of earlier calls.
    */
-  async walk(range: TokenRange, order: WalkOrder): Promise<boolean> {
+  async walk(range: TokenRange, order: RefreshOrder): Promise<boolean> {
     for (let left: TokenRange | null = range; left !== null; ) {
       const isCovered = this.#window !== null && compareTokens(left.start, this.#window.range.end) < 0
       if (!isCovered && !(await this.#locate(left.start, order))) return false
@@ -102,7 +109,7 @@ export class RefreshRound {
     return true
   }
 
-  async #locate(start: Token, order: WalkOrder): Promise<boolean> {
+  async #locate(start: Token, order: RefreshOrder): Promise<boolean> {
     const { locator, windowBytes } = this.#options
     const { windows } = this.#shared
     if (this.#window !== null) windows.delete(this.#window)
@@ -111,16 +118,18 @@ export class RefreshRound {
     // Entries that another job is writing now must have arrived before the scan starts.
     await this.#inTurn(async () => void windows.add(window))
     const found = (place: EntryPlace): void => {
-      if (order.wants?.(place) !== false) window.add(baseKeyOf(this.#base, place), viewKeyOf(place))
+      if (!order.isScopeOfView && order.wants?.(place) === false) return
+      window.add(baseKeyOf(this.#base, place), viewKeyOf(place))
     }
     const pause = (): Promise<boolean> => order.page(start, 0)
     const range = (): TokenRange => window.range
-    if (!(await locator.locate(this.#view, { within: order.within, range, found, pause }))) return false
+    const skipsMasks = order.only === "ghosts"
+    if (!(await locator.locate(this.#view, { within: order.within, skipsMasks, range, found, pause }))) return false
     window.seal()
     return true
   }
 
-  async #walkWithin(window: LocationWindow, range: TokenRange, order: WalkOrder): Promise<boolean> {
+  async #walkWithin(window: LocationWindow, range: TokenRange, order: RefreshOrder): Promise<boolean> {
     for (let from: ReadPosition | null = null; ; ) {
       const start: ReadPosition | null = from
       const page = await this.#inTurn(async () => {
@@ -141,7 +150,7 @@ export class RefreshRound {
 
   /** Rows that the scan passed without seeing them: a partition or range deletion covers them, or they were purged. */
   async #moveUnscanned(
-    window: LocationWindow, range: TokenRange, isPassed: (token: Token) => boolean, order: WalkOrder,
+    window: LocationWindow, range: TokenRange, isPassed: (token: Token) => boolean, order: RefreshOrder,
   ): Promise<boolean> {
     for (;;) {
       const untaken = window.untaken(isPassed, UNSCANNED_PER_PAGE)
@@ -162,10 +171,15 @@ export class RefreshRound {
     }
   }
 
-  async #move(window: LocationWindow, rows: readonly ReadRow[], { counts, wants }: WalkOrder): Promise<void> {
+  async #move(window: LocationWindow, rows: readonly ReadRow[], order: RefreshOrder): Promise<void> {
+    const { counts } = order
     if (window.isOverfull) throw new NotAgreedError("another job has moved too many rows of the view")
-    const entries = rows.flatMap((row) => this.#entriesOf(row, window.take(row)))
-    const wanted = wants === undefined ? entries : entries.filter(wants)
+    const wanted = rows.flatMap((row) => {
+      const located = window.take(row)
+      const entries = this.#entriesOf(row, located)
+      const reasons = order.only === "ghosts" ? this.#ghostsOf(row, located) : entries
+      return reasons.some((place) => order.wants?.(place) !== false) ? entries : []
+    })
     const shown = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
     for (const other of this.#shared.windows) {
       if (other !== window) for (const place of shown) other.add(baseKeyOf(this.#base, place), viewKeyOf(place))
@@ -185,6 +199,15 @@ export class RefreshRound {
     const viewKeys = [...this.#options.failedRows.keysToNotify(this.#base, view, null, row, row), ...located]
     const byName = new Map(viewKeys.map((viewKey) => [encodeClustering(viewKey).toString("latin1"), viewKey]))
     return [...byName.values()].map((viewKey) => projectedAt(this.#base, view, row, viewKey))
+  }
+
+  /** The located keys at which the row is not. */
+  #ghostsOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
+    const view = this.#view
+    return located.flatMap((viewKey) => {
+      const found = row === null ? nothingAt(view, viewKey) : projectedAt(this.#base, view, row, viewKey)
+      return entryVisible(view, found.entry, viewKey, this.#options.rows.nowSeconds) ? [] : [found]
+    })
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
