@@ -201,6 +201,8 @@ export interface ScrubStore {
    * so: merging would leave that in them. REQUIRES: no message is under way that could bring a row back (F3).
    */
   replace(view: TableId, rows: readonly RowReplacement[]): Promise<number>
+  /** The next write to each large row sends its views the whole entry, not only what it adds. */
+  deriveInFull(): void
   /** How many of the table's files have been left aside since the start, because they cannot be read. */
   filesAside(table: TableId): number
   /** Rises when something is written to the table, or lost. From 0 at each start. */

@@ -83,7 +83,7 @@ export class Store implements LocalStore {
     this.#writes = new DerivedWrites(state, files, this.#failures)
     this.operations = new StoreOperations(state, files)
     this.entries = new ObservedEntries(state, this.#failures, (view) => this.#table(view, "a read of figures"))
-    this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null))
+    this.scrub = new ScrubbedRows(state, files, (mutation) => this.apply(mutation, "view", null), this.#writes.contexts)
   }
 
   apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs = 0): Maybe<LogPosition> {

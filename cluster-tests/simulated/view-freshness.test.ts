@@ -63,6 +63,17 @@ test("WAIT FOR VIEW does not wait for late writes that come after it", async () 
   expect(await session.shown("v")).toContain("1 1 2")
 })
 
+test.each(["b", "a"])("WAIT FOR VIEW ends while column %s of a row in a dirty range keeps changing", async (column) => {
+  const session = await afterPurge(3)
+  await session.run(LATE_WRITE)
+  await session.run("UPDATE k.t SET a = 1, b = 1 WHERE p = 1")
+  const stop = session.keepWriting((count) => `UPDATE k.t SET ${column} = ${count % 3} WHERE p = 1`)
+  await session.run("WAIT FOR VIEW k.v USING TIMEOUT 5s")
+  await stop()
+  await session.run(WAIT)
+  expect(await session.shown("v")).toEqual(await session.shown("t"))
+})
+
 test("a message from before an entry was replaced early does not bring the old entry back", async () => {
   const session = await ViewSession.start(0, { nodes: 2 }, 2)
   const { cluster } = session

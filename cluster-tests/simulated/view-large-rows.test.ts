@@ -1,13 +1,14 @@
 // Views of large rows: an append costs what it adds, and the memory for entries on their way is bounded in bytes.
 import { afterEach, expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
+import { JobPace } from "../../coordinator/views/job-pace.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { TableStore } from "../../storage/tables/table-store.ts"
 import { operate } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
-import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
+import { BY_A, NOTHING_FOUND, ViewSession } from "./view-session.ts"
 
 const FILE = "cluster-tests/simulated/view-large-rows.test.ts"
 const ONE = { consistency: CONSISTENCY.one }
@@ -34,13 +35,15 @@ test("appends to a large set neither read nor send the set", async () => {
   await session.run("CREATE INDEX ON k.t (s)")
   await session.createView()
   await session.run(`INSERT INTO k.t (p, a, s) VALUES (1, 1, {${Array.from({ length: 2000 }, (_, n) => n).join()}})`)
+  // The first append after another kind of write reads the row, and sends all of it.
+  await session.run("UPDATE k.t SET s = s + {2000} WHERE p = 1")
   await session.run(WAIT)
   const sent = watchMessages(session)
   const reads = vi.spyOn(TableStore.prototype, "addStored")
   for (let n = 1; n <= 50; n++) await session.run(`UPDATE k.t SET s = s + {${-n}}, b = ${n} WHERE p = 1`)
   await session.run(WAIT)
   const { id } = session.cluster.table("k", "t")
-  expect(reads.mock.contexts.filter((table) => (table as TableStore).id === id)).toHaveLength(3)
+  expect(reads.mock.contexts.filter((table) => (table as TableStore).id === id)).toHaveLength(0)
   expect(sent.bytes).toBeLessThan(50 * 2 * 300)
   const rows = await session.rows("SELECT b, s FROM k.t")
   for (const node of [1, 2, 3]) expect(await session.rows("SELECT b, s FROM k.v", ONE, node)).toEqual(rows)
@@ -72,6 +75,42 @@ test("an old append stays hidden by a tombstone that only the view has purged", 
   await operate(session.cluster, 1, "compact")
   await session.run("UPDATE k.t USING TIMESTAMP 20 SET s = s + {2} WHERE p = 1")
   expect(await session.rows("SELECT s FROM k.v")).toEqual(await session.rows("SELECT s FROM k.t"))
+})
+
+/** All rows count as large. */
+const ALL_LARGE = { ...DEFAULT_SIZES, largeRowBytes: 1 }
+
+test("an append during a build does not show the row without its other columns", async () => {
+  const session = await ViewSession.start(10, { sizes: ALL_LARGE })
+  await session.run("ALTER TABLE k.t ADD s set<int>")
+  const building = vi.spyOn(JobPace.prototype, "rest").mockReturnValue(new Promise(() => undefined))
+  await session.run(BY_A)
+  await session.run("UPDATE k.t SET s = s + {1} WHERE p = 7")
+  await session.cluster.sleep(100)
+  expect(building).toHaveBeenCalled()
+  expect(await session.rows("SELECT p, b, s FROM k.v")).toEqual([{ p: 7, b: 7, s: [1] }])
+})
+
+test("REPAIR restores the entry of a large row that is written all the time", async () => {
+  const session = await ViewSession.start(1, { sizes: ALL_LARGE })
+  await session.run("ALTER TABLE k.t ADD s set<int>")
+  await session.createView()
+  const stop = session.keepWriting((count) => `UPDATE k.t SET s = s + {${count % 3}} WHERE p = 0`)
+  await session.cluster.sleep(50)
+  await session.loseView(2)
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v USING TIMEOUT 2s")).toMatchObject({ state: "done" })
+  expect(await session.shown("v", ONE, 2)).toEqual(["0 0 0"])
+  await stop()
+})
+
+test("a row that is written all the time does not count as repaired while its entry lags", async () => {
+  const session = await ViewSession.start(10, {}, 1)
+  await session.createView()
+  for (const node of [1, 2, 3]) session.starve(node)
+  const stop = session.keepWriting((count) => `UPDATE k.t SET b = ${count} WHERE p IN (5, 6, 7, 8, 9)`)
+  await session.cluster.sleep(50)
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v USING TIMEOUT 1s")).toMatchObject({ state: "running" })
+  await stop()
 })
 
 function randomWrite(random: SimulatedRandom): string {

@@ -102,6 +102,22 @@ export class ViewSession {
     return () => void (isStarved = false)
   }
 
+  /** Writes at ONE every millisecond, until the returned function is called. */
+  keepWriting(statement: (count: number) => string): () => Promise<void> {
+    let isStopped = false
+    const write = async (): Promise<void> => {
+      for (let count = 0; !isStopped; count++) {
+        await this.send(statement(count), { consistency: CONSISTENCY.one })
+        await this.cluster.simulation.clock.sleep(1)
+      }
+    }
+    const writing = write()
+    return () => {
+      isStopped = true
+      return this.cluster.wait(writing)
+    }
+  }
+
   loseView(node: number): Promise<void> {
     return this.cluster.wait(this.cluster.node(node).store.truncate(this.cluster.table("k", "v").id))
   }

@@ -14,7 +14,7 @@ import { partitionKeyValues, serializePartitionKey } from "../../data/partition-
 import type { Row } from "../../data/row.ts"
 import { decodeClustering, decodeRow, encodeClustering } from "../../data/row-format.ts"
 import type { ColumnId, TableId, TableSchema } from "../../data/schema.ts"
-import { projectEntry } from "../../data/view-entry.ts"
+import { mergeEntries, projectEntry } from "../../data/view-entry.ts"
 import { isImmediate } from "../../data/view-maintenance.ts"
 import { VIEW_PURGE_AFTER_SECONDS } from "../../data/view-message-age.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -141,6 +141,30 @@ export class EntryScrub {
     if (applied === null) return UNSURE
     await applied
     return { outcome: "mended", entry, wanted }
+  }
+
+  /**
+   * For an entry of an immediate view whose row changes too often for `check`. The returned function reads both once
+   * more, and says whether the entry has all that the row had at its first call, and nothing that the row lacks now.
+   * It rejects with RequestErrors of reads.
+   */
+  follow(place: EntryPlace): () => Promise<boolean> {
+    const { rows, metadata } = this.#options
+    const { view } = place
+    const { epoch } = metadata.current()
+    let first: Row | null | undefined
+    return async () => {
+      if (!this.#isStill(view.id, epoch)) return false
+      const base = this.baseOf(view)
+      const { key, clustering } = baseKeyOf(base, place)
+      const entry = await this.readEntry(place)
+      const row = await rows.merged(base, key, clustering)
+      const wanted = row === null ? null : projectEntry(base, view, row, viewKeyOf(place))
+      if (first === undefined) first = wanted
+      const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
+      const completed = entry === null || first === null ? (entry ?? first) : mergeEntries(view, [entry, first])
+      return judge(wanted) !== "ahead" && judge(completed) === "right" && this.#isStill(view.id, epoch)
+    }
   }
 
   /** `raise` fences off all messages built so far, if it can. Then the view's entries that are held now are due. */

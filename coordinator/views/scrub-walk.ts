@@ -167,6 +167,12 @@ export class ScrubWalk {
   ): Promise<void> {
     const { entries, sleep } = this.#options
     const earlier = new Map<EntryPlace, string>()
+    const followed = new Map<EntryPlace, () => Promise<boolean>>()
+    const keepsUp = (place: EntryPlace): Promise<boolean> => {
+      const look = followed.get(place) ?? entries.follow(place)
+      followed.set(place, look)
+      return look()
+    }
     let isDelivered = false
     for (let [look, open] = [0, suspects]; open.length > 0; look++) {
       const pauseMs = LOOKS_MS[look]
@@ -174,6 +180,7 @@ export class ScrubWalk {
         const checked = await entries.check(place, order.mends, isGiven ? place.entry : null)
         const { outcome } = checked
         if (outcome === "right") return false
+        if (outcome === "unsure" && isImmediate(place.view) && (await keepsUp(place))) return false
         const finding = outcome === "unsure" ? "" : this.#findingOf(place, checked)
         const isAsBefore = earlier.get(place) === finding
         earlier.set(place, finding)

@@ -121,8 +121,12 @@ export class Scrubber {
     })
     this.#records = new Map(Object.entries(options.file.read()))
     messages.answer(QUESTION.owes, async () => Buffer.from([options.owes() ? 1 : 0]))
-    // A log that has failed never says that anything is durable: nobody is answered then.
-    messages.answer(QUESTION.sync, () => new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0)))))
+    messages.answer(QUESTION.sync, () => {
+      // A scrub suspects an entry. If its row keeps changing, only a write that sends the whole entry can repair it.
+      store().scrub?.deriveInFull()
+      // A log that has failed never says that anything is durable: nobody is answered then.
+      return new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0))))
+    })
   }
 
   start(): void {

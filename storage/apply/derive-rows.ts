@@ -246,9 +246,8 @@ class UpdateDerivation {
       const merge = this.#merge
       const existing = this.#covered(clustering, merge.next() ? decodeRow(new ByteReader(merge.bytes, merge.at)) : null)
       const size = existing === null || existing.cells.length === 0 ? 0 : merge.end - merge.at
-      const context = mayAdd && existing !== null ? contexts.learn(mutation, place, existing, size, row) : null
-      if (context === null) this.#call(clustering, existing, row)
-      else this.#callPartial(context, row)
+      if (mayAdd && existing !== null) contexts.learn(mutation, place, existing, size, row)
+      this.#call(clustering, existing, row)
     } finally {
       this.#merge.close()
     }

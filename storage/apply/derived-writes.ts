@@ -19,12 +19,14 @@ export class DerivedWrites {
   readonly #derived: DerivedRecord
   readonly #share: ShareLimits
   readonly largeDeletions: LargeDeletions
+  readonly contexts: RowContexts
 
   constructor(state: StoreState, files: TableFiles, failures: ReadFailures) {
     this.#state = state
     this.#files = files
     this.#failures = failures
-    this.#derived = new DerivedRecord(new RowContexts(state.options.largeRowBytes))
+    this.contexts = new RowContexts(state.options.largeRowBytes)
+    this.#derived = new DerivedRecord(this.contexts)
     this.#share = { rows: state.options.deletedRowsPerShare, work: state.options.rowsPerShare }
     this.largeDeletions = new LargeDeletions(state, files, failures, this.#share, this.#derived, (mutation) => this.#record(mutation, RECORD_KIND.mutation))
   }
@@ -36,7 +38,7 @@ export class DerivedWrites {
     // The rows that it deletes are told later. What was found of them so far does not count: they will come again.
     if (isLarge) this.#derive(bytes, derive, null)
     const position = this.#record(bytes, isLarge ? RECORD_KIND.largeDeletion : RECORD_KIND.mutation)
-    this.#derived.contexts.applied()
+    this.contexts.applied()
     if (space.isFull) this.#files.makeRoom()
     return isLarge ? this.largeDeletions.work(derive).then(() => log.acknowledge(position)) : log.acknowledge(position)
   }

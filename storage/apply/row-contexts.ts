@@ -3,6 +3,7 @@
 // A write is an addition when it has no deletion of a row and no cell of any view's context. It cannot move the row
 // in a view, so the view needs only the row's deletion and context cells together with the write's own cells. For large
 // rows these are cached here. Any other write to the row, a purge and a truncation end its entry, by a watch.
+// The write that caches a row is told in full, so that a view which lacks the row does not show the additions alone.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint32 } from "../../data/bytes.ts"
 import type { RowWatch } from "../../data/local-store.ts"
@@ -90,10 +91,10 @@ export class RowContexts {
     return cached.context
   }
 
-  /** Caches the context of a row of `size` bytes that was read in full, if that is worth it; then as `find`. */
-  learn(mutation: Buffer, place: RowPlace, existing: Row, size: number, written: Row): Row | null {
+  /** Caches the context of a row of `size` bytes that was read in full, if it is large, for later writes. */
+  learn(mutation: Buffer, place: RowPlace, existing: Row, size: number, written: Row): void {
     const { table, token } = place
-    if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return null
+    if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
     const name = nameOf(place)
     this.#forget(name)
     const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))
@@ -103,16 +104,22 @@ export class RowContexts {
     const key = Buffer.from(place.key)
     const watchAgain = (): RowWatch => table.watches.open(token, key, Buffer.from(context.clustering))
     const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + own.length)
-    this.#rows.set(name, {
+    const cached: Cached = {
       schema: table.schema, filesAside: table.filesAside, context, bytes,
       newestPurgeable: newestPurgeable(existing, null), watch: watchAgain(), watchAgain,
-    })
+    }
+    this.#rows.set(name, cached)
+    this.#added.push({ cached, written })
     this.#bytes += bytes
     for (const oldest of this.#rows.keys()) {
       if (this.#bytes <= MAX_BYTES) break
       this.#forget(oldest)
     }
-    return this.find(mutation, place, written)
+  }
+
+  /** The next write to each row is told in full. */
+  clear(): void {
+    for (const name of this.#rows.keys()) this.#forget(name)
   }
 
   #forget(name: string): void {

@@ -23,14 +23,19 @@ import type { StoreState } from "../tables/store-state.ts"
 import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { WriteMarks } from "../tables/write-marks.ts"
+import type { RowContexts } from "./row-contexts.ts"
 
 export class ScrubbedRows implements ScrubStore {
   readonly #state: StoreState
   readonly #files: TableFiles
   readonly #apply: (mutation: MutationBytes) => Maybe<LogPosition>
+  readonly #contexts: RowContexts
 
   /** `apply`: of the store, for entries of views. */
-  constructor(state: StoreState, files: TableFiles, apply: (mutation: MutationBytes) => Maybe<LogPosition>) {
+  constructor(
+    state: StoreState, files: TableFiles, apply: (mutation: MutationBytes) => Maybe<LogPosition>, contexts: RowContexts,
+  ) {
+    this.#contexts = contexts
     this.#state = state
     this.#files = files
     this.#apply = apply
@@ -71,6 +76,10 @@ export class ScrubbedRows implements ScrubStore {
       }
     })
     return replaced.length
+  }
+
+  deriveInFull(): void {
+    this.#contexts.clear()
   }
 
   filesAside(table: TableId): number {
