@@ -137,6 +137,8 @@ export interface ViewRewrite {
   readonly plan: ReadPlan
   /** Whether the view has the rows that these values ask for. Throws InvalidRequestError. */
   readonly covers: (values: BoundValues) => boolean
+  /** The table's own plan is better. This one serves the later pages of a query that an older release began on it. */
+  readonly onlyResumes: boolean
 }
 
 /** A SELECT that may be answered without a Select: what the store finds goes into the answer row by row. One request at a time. */

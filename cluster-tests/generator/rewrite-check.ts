@@ -11,6 +11,8 @@ import { type Request, type RewriteCheck, literally } from "./world.ts"
 const VIEW_REASONS = /\. Materialized view \S+ is not used.*/s
 /** Refusals of what only a view can do: the table has no answer to compare with. */
 const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by)/
+/** A view whose partition key has an IN cannot sort in pages. */
+const UNPAGED_ORDER = /^Cannot page queries with both ORDER BY/
 
 /** How many SELECTs were compared, how many of them a view answered, and how many of those had rows. */
 export interface RewriteCounts {
@@ -46,11 +48,13 @@ export async function checkRewrite(
   if (reader.readsOf(check.views) > readsAfter) throw new Wrong("a view was read with rewrite off")
 
   if (differs && typeof expected === "string" && ONLY_ON_VIEWS.test(expected)) return off
+  if (differs && typeof on === "string" && UNPAGED_ORDER.test(on)) return off
   counts.compared++
   if (isRewritten) counts.rewritten++
   if (isRewritten && typeof on !== "string" && on.cells.length > 0) counts.withRows++
-  // A scan that only a view can answer has the view's order.
-  const rules = needsFiltering ? { ...check, partitionColumns: 0 } : check
+  // A query that only a view can answer has the view's order, which also decides between rows that tie at a LIMIT.
+  const isRepeatable = check.isRepeatable && !request.text.includes(" LIMIT ")
+  const rules = needsFiltering ? { ...check, partitionColumns: 0, isOrdered: false, isRepeatable } : check
   compare("the answers differ with query rewrite off and on", comparable(expected, rules), comparable(on, rules))
   return off
 }

@@ -2,6 +2,7 @@
 import { numericName } from "../../cql/functions/numbers.ts"
 import { referencesDuration } from "../../cql/schema/types.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
+import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
 import { Expressions } from "./expressions.ts"
@@ -108,7 +109,9 @@ export class RewriteViews {
     const where = relations.length === 0 ? [] : cql` WHERE ${join(choices.shuffled(relations), " AND ")}`
     // A boolean partition key misses a true that is not the byte 1. Only a query that the table refuses may read it.
     const hasBooleanKey = view.key.some(({ type }) => typeName(type) === "boolean")
-    const filtering = hasBooleanKey || choices.chance(85) ? " ALLOW FILTERING" : ""
+    // The same goes for a view whose groups merge the table's partitions 1.5 and 1.50.
+    const mergesPartitions = aggregates !== null && partition.some(({ type }) => keyFormOf(type) !== null)
+    const filtering = hasBooleanKey || mergesPartitions || choices.chance(85) ? " ALLOW FILTERING" : ""
     const common = { table, isOrdered, isUnpaged: false }
     if (aggregates !== null) {
       const grouped = view.key

@@ -31,8 +31,11 @@ export function chooseRewrite(
 }
 
 function obstacleOf(
-  { plan: { table: view }, covers }: ViewRewrite, { values, pagingState, consistency }: QueryOptions, snapshot: Snapshot,
+  { plan: { table: view }, covers, onlyResumes }: ViewRewrite,
+  { values, pagingState, consistency }: QueryOptions,
+  snapshot: Snapshot,
 ): string | null {
+  if (onlyResumes && pagingState === null) return "it may give another answer than the table, or read more"
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the rows that are asked for"
   // The table and its views have their rows in different orders.

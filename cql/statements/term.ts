@@ -31,6 +31,8 @@ export interface CompileContext {
   readonly functions: FunctionContext
   /** Columns that are masked show their masks; absent: no. */
   readonly hidesMasked?: boolean
+  /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
+  readonly tokenTable?: TableSchema
 }
 
 /** What compiling a term needs: `table` for token(), and the keyspace in which user types are looked up. */

@@ -125,7 +125,7 @@ export function functionSite(context: TermContext, receiver: CqlType | null): Fu
     if (owner !== null && found.length > 0) context.variables.addUserFunction(owner.name, name.name)
     return found
   }
-  return { table: context.table, receiver, userFunctions }
+  return { table: context.tokenTable ?? context.table, receiver, userFunctions }
 }
 
 /** User types are looked up in the table's keyspace, or the session's. */

@@ -9,7 +9,7 @@ import type { SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { bareColumns, hasAggregate } from "../select/select-having.ts"
-import { columnNode, columnsIn, expressionCql, nodesIn, parseExpression, replaceNodes } from "./expression-tree.ts"
+import { columnNode, columnsIn, expressionCql, parseExpression, replaceNodes } from "./expression-tree.ts"
 import { overBase } from "./view-source.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
@@ -24,18 +24,22 @@ export interface QueryOnView {
   readonly statement: Query
   /** Columns of the table whose conditions are left out, since the view does not show them. Its own must say the same. */
   readonly unseen: ReadonlySet<string>
+  /** The view has null where an expression of the query would fail on the table. */
+  readonly hidesFailures: boolean
 }
 
 /** Null: the view lacks rows or columns, or no partition of it is named. The result may yet fail to compile. */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
-  if (!hasAllRows(query, base, view) || !keepsTokens(query, base, view)) return null
+  if (!hasAllRows(query, base, view)) return null
   const shown = shownAs(base, view)
   let isComplete = true
+  let hidesFailures = false
   const inView = (expression: Selectable): Selectable => replaceNodes(expression, (node) => {
-    const name = shown.get(expressionCql(node))
-    if (name === undefined && node.kind === "column") isComplete = false
-    return name === undefined ? null : columnNode(name)
+    const column = shown.get(expressionCql(node))
+    if (column === undefined && node.kind === "column") isComplete = false
+    if (column?.hidesFailures === true) hidesFailures = true
+    return column === undefined ? null : columnNode(column.name)
   })
   const nameInView = (column: string): string => (inView(columnNode(column)) as Extract<Selectable, { kind: "column" }>).name
   const compared = filters.filter(({ operator }) => operator !== "IS NOT NULL").map(({ column }) => base.columnById[column]?.name)
@@ -52,7 +56,7 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
   const isNamed = ({ name }: ColumnSchema): boolean => renamed.where.some((each) => each.column === name && (each.kind === "in" || isEquality(each)))
   if (!isComplete || (groups?.isWhole !== true && !view.partitionKey.every(isNamed))) return null
   const statement = groups === undefined ? ofRows(renamed) : isAggregating(query) ? ofGroups(renamed, view) : null
-  return statement === null ? null : { statement, unseen: new Set(dropped.map(({ column }) => column)) }
+  return statement === null ? null : { statement, unseen: new Set(dropped.map(({ column }) => column)), hidesFailures }
 }
 
 export function isAggregating({ selectors, groupBy }: Query): boolean {
@@ -70,10 +74,7 @@ function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boo
   // A filter finds 1.50 by 1.5; a partition key, here or in the table, does not.
   const goesByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
     hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
-  // GROUP BY on the table keeps the partitions 1.5 and 1.50 apart. A view that merges them holds their column twice.
-  const mergesPartitions = base.partitionKey.some(({ id, type }) =>
-    hasEqualForms(type) && keyColumns.indexOf(id) !== keyColumns.lastIndexOf(id))
-  return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes) && !mergesPartitions
+  return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes)
 }
 
 /** Whether equal values of the type may have different bytes, as 1.5 and 1.50 do. */
@@ -81,22 +82,20 @@ export function hasEqualForms(type: CqlType): boolean {
   return keyFormOf(type) !== null && typeName(type) !== "boolean"
 }
 
-/** token() takes the types of the partition key of the table that is read, so it is another function on most views. */
-function keepsTokens({ selectors, where, limit }: Query, base: TableSchema, view: TableSchema): boolean {
-  const types = ({ partitionKey }: TableSchema): string => partitionKey.map(({ type }) => typeName(type)).join()
-  if (types(base) === types(view)) return true
-  // The walk visits the terms of relations as it does those of expressions.
-  const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
-  return !nodes.some((node) => node.kind === "function" && node.name.name === "token")
+/** A column of the view, and whether it comes from a computed column, which is null where its expression fails. */
+interface ShownColumn {
+  readonly name: string
+  readonly hidesFailures: boolean
 }
 
-/** The view's columns by what they are of the table, as CQL. Computed values are not among them: they hide errors. */
-function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, string> {
+/** The view's columns by what they are of the table, as CQL. Computed columns themselves are not among them. */
+function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, ShownColumn> {
   const selectors = view.view?.groups?.selectors
-  const isStored = (name: string): boolean => view.columnByName.get(name)?.computed === undefined
-  return new Map(shownTable(view).columns.flatMap(({ id, name }) => {
+  const isComputed = (name: string): boolean => view.columnByName.get(name)?.computed !== undefined
+  return new Map(shownTable(view).columns.filter(({ computed }) => computed === undefined).map(({ id, name }) => {
     const expression = selectors === undefined ? columnNode(name) : parseExpression(selectors[id] as string)
-    return columnsIn(expression).every(isStored) ? [[expressionCql(overBase(expression, view, base)), name]] : []
+    const hidesFailures = columnsIn(expression).some(isComputed)
+    return [expressionCql(overBase(expression, view, base)), { name, hidesFailures }]
   }))
 }
 

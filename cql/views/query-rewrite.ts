@@ -1,7 +1,7 @@
 // Query rewrite: a SELECT on a table that would filter or aggregate is answered from a view with query_rewrite = true.
 //
 // 1. When it is compiled, it gets a plan for each view that could answer it. Variables and result columns stay the table's.
-//    A query that the table can answer itself gets only the plans that rewrite-safety.ts accepts.
+//    A query that the table can answer itself begins only on the plans that rewrite-safety.ts accepts.
 // 2. Each request takes the first of them that its values, its consistency level and the view's state allow.
 // 3. Else it runs on the table, or is refused as it would be without views.
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
@@ -12,7 +12,6 @@ import { InvalidRequestError, RequestError } from "../errors.ts"
 import type { SelectStatement } from "../language/ast-dml.ts"
 import type { ViewRewrite } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
-import type { SelectDefinition } from "../select/select-definition.ts"
 import { SelectPlan } from "../select/select-plan.ts"
 import { compileSelect } from "../select/select.ts"
 import { compileSelection } from "../select/selection.ts"
@@ -22,7 +21,7 @@ import type { CompileContext } from "../statements/term.ts"
 import { columnNode, selectorOf } from "./expression-tree.ts"
 import { type Comparison, compileComparisons, filterComparisons, impliesAll } from "./implication.ts"
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
-import { isSafeRewrite, keepsOrder } from "./rewrite-safety.ts"
+import { callsToken, isSafeRewrite } from "./rewrite-safety.ts"
 
 /** Several INs are lookups of all their combinations in a view, where the table would test each row once. */
 const MAX_KEY_COMBINATIONS = 1024
@@ -32,12 +31,10 @@ const KEY_PART_OVERHEAD_BYTES = 4
 /** A SELECT on a table, with what the table makes of it. */
 interface Original {
   readonly query: Query
-  /** Has the variables and the result columns. */
+  /** Has the variables and the result columns. If `isAccepted`, it is the table's plan. */
   readonly described: SelectPlan
   /** False: only a view can answer. */
   readonly isAccepted: boolean
-  /** The table's plan, with ALLOW FILTERING if it needs that. Null: the table refuses the query even so. */
-  readonly onTable: SelectDefinition | null
 }
 
 /** As `compileSelect`, with the views that may answer in the table's place. */
@@ -55,9 +52,7 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   // An aggregate of a user may depend on the order of rows.
   const dependsOnOrder = described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
   const useful = [...views.filter((view) => hasGroups(view) && isAggregating(query)), ...views.filter((view) => !hasGroups(view) && needsHelp)]
-  const filtering = own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true }, aside(context))
-  const onTable = filtering instanceof SelectPlan ? filtering.definition : null
-  const original: Original = { query, described, isAccepted: own instanceof SelectPlan, onTable }
+  const original: Original = { query, described, isAccepted: own instanceof SelectPlan }
   const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
   const refusal = own instanceof SelectPlan ? null : own.message
   if (rewrites.length > 0) return new SelectPlan(described.definition, context.variables, { rewrites, refusal })
@@ -85,15 +80,20 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   const descriptor = view.view as ViewDescriptor
   const found = queryOnView(query, base, view)
   if (found === null) return null
-  const { statement, unseen } = found
+  const { statement, unseen, hidesFailures } = found
   const ofView = filterComparisons(base, descriptor.filters)
   // Conditions on what the view's own WHERE compares need no ALLOW FILTERING: the query has to repeat them.
   const repeated = view.regulars.filter(({ id }) => ofView.some(({ column }) => column.id === baseColumnOf(descriptor, id)))
   const others = statement.where.filter(({ column }) => !repeated.some(({ name }) => name === column))
-  const plan = attempt({ ...statement, allowFiltering: true }, aside(context))
-  if (!(plan instanceof SelectPlan) || !(attempt({ ...statement, where: others }, aside(context)) instanceof SelectPlan)) return null
+  const onView = (select: SelectStatement): SelectPlan | InvalidRequestError =>
+    attempt(select, { ...aside(context), tokenTable: base })
+  const plan = onView({ ...statement, allowFiltering: true })
+  if (!(plan instanceof SelectPlan) || !(onView({ ...statement, where: others }) instanceof SelectPlan)) return null
   // The query speaks of rows: an aggregate or an order that is left over must not be applied to groups.
-  if (plan.definition.across !== null || !isEquivalent(original, plan.definition)) return null
+  if (plan.definition.across !== null) return null
+  const pair = { query, onTable: described.definition, onView: plan.definition }
+  // The totals that replicas keep were computed with the view's own token().
+  const figureIndexes = callsToken(query) ? null : plan.definition.figureIndexes
   const comparisonsOf = compileComparisons(base, query.where, aside(context))
   const covers = (values: BoundValues): boolean => {
     const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
@@ -101,16 +101,10 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     return impliesAll(ofQuery, ofView) && impliesAll(ofView, ofQuery.filter(({ column }) => unseen.has(column.name)))
   }
   return {
-    plan: new SelectPlan({ ...plan.definition, metadata: described.resultMetadata }, context.variables),
+    plan: new SelectPlan({ ...plan.definition, figureIndexes, metadata: described.resultMetadata }, context.variables),
     covers: isAccepted ? unlessInvalid(covers) : covers,
+    onlyResumes: isAccepted && (hidesFailures || !isSafeRewrite(pair)),
   }
-}
-
-/** A query that only a view can answer has the view's order, unless it names partitions of the table. */
-function isEquivalent({ query, isAccepted, onTable }: Original, onView: SelectDefinition): boolean {
-  if (onTable === null) return true
-  const pair = { query, onTable, onView }
-  return isAccepted ? isSafeRewrite(pair) : onTable.where.keys === null || keepsOrder(pair)
 }
 
 /** Whether the values make keys of the view that are neither too long nor too many. A filter has no such limits. */

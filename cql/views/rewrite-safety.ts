@@ -3,11 +3,13 @@
 // read no more.
 //
 // CQL defines the order of rows within a partition, and of the partitions that a query names. It does not define the
-// order of the partitions of a scan, so that order may change.
+// order of the partitions of a scan, so that order may change, unless the query asks for tokens.
 import type { ColumnId, ColumnSchema, ViewDescriptor } from "../../data/schema.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
+import type { Selectable } from "../language/ast-terms.ts"
 import type { SelectDefinition } from "../select/select-definition.ts"
+import { nodesIn } from "./expression-tree.ts"
 import { type Query, isEquality } from "./query-on-view.ts"
 
 /** The types whose values are always short enough for a key. */
@@ -31,11 +33,19 @@ interface KeyPart {
 
 /** Whether the view's plan gives the table's answer at no higher cost. */
 export function isSafeRewrite(pair: PlanPair): boolean {
+  // A client that reads tokens may continue from the last one, which needs the order of the ring.
+  if (callsToken(pair.query)) return false
   return keepsOrder(pair) && keepsKeyBytes(pair) && holdsLongValues(pair) && readsNoMore(pair)
 }
 
+export function callsToken({ selectors, where, limit }: Query): boolean {
+  // The walk visits the terms of relations as it does those of expressions.
+  const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
+  return nodes.some((node) => node.kind === "function" && node.name.name === "token")
+}
+
 /** Whether the view returns named partitions, and the rows of each partition, in the table's order. */
-export function keepsOrder(pair: PlanPair): boolean {
+function keepsOrder(pair: PlanPair): boolean {
   const { query, onTable, onView } = pair
   if (onTable.sortColumns > 0 || onView.sortColumns > 0) return false
   if (onTable.selection.aggregates.length > 0 && onTable.grouping === null) return true
