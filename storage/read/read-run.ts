@@ -2,8 +2,8 @@
 //
 // It never waits for the disk. A read of many rows, or of few among very many that are deleted, is done in shares: after
 // `rowsPerShare` rows, or as many KiB, it stops in the middle of everything, remembers its place, and is called again
-// in another turn of the event loop. A scan also stops after MAX_TURN_MS, but only between two partitions, so that a
-// slow machine does not show half of a write to one partition.
+// in another turn of the event loop. A scan also stops after MAX_TURN_MS. It stops within a partition only if that
+// partition alone fills a share, so that it does not show half of a write to a smaller one.
 //
 // Between two shares nothing is held: flushes, compactions and writes go on, and the next share reads what is there
 // then. So a read of more than a share is not one point in time; shorter ones are.
@@ -172,6 +172,7 @@ export class ReadRun {
     const command = this.#command as ReadCommand
     const merge = this.#merge
     const slices = after === null ? (command.slices ?? EVERY_ROW) : slicesAfter(command.slices ?? EVERY_ROW, after, command.reversed, command.table)
+    const maxWork = merge.work + this.#rowsPerShare
     merge.begin(slices, command.reversed, store.tombstones)
     if (!this.#isInPartition) this.#beginPartition(token, key, slices)
     this.#isInPartition = false
@@ -194,7 +195,7 @@ export class ReadRun {
       }
       // Without clustering columns there is no place behind the one row: an empty clustering would read it again.
       const isFull = this.#examinedBytes >= this.#maxBytes
-      const mustStop = isFull || merge.work >= this.#rowsPerShare
+      const mustStop = isFull || merge.work >= maxWork
       if (mustStop && live < most && !this.#stopped && command.table.clustering.length > 0) {
         const place = merge.placeBytes.subarray(clusteringStart(merge.placeAt), clusteringEnd(merge.placeBytes, merge.placeAt))
         if (isFull) {

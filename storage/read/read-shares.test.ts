@@ -148,3 +148,24 @@ test("a share that ends with the one row of a partition without clustering colum
   expect(made.turns() - before).toBeGreaterThan(5)
   expect([lines.filter((line) => line.startsWith("key")).length, lines.filter((line) => line.includes("marker@1")).length]).toEqual([400, 400])
 })
+
+test("a scan does not yield within a partition that is smaller than a share", async () => {
+  const made = await setting()
+  const { store } = made
+  const keys = Array.from({ length: 20 }, (_, index) => `key ${index}`)
+  // Each row counts as about ten, so a share of the scan is used up in the middle of its third partition.
+  const writeAll = (timestamp: number): void => {
+    const cells = [{ column: COLUMN.a, value: "v".repeat(10_000) }]
+    const rows = [0, 1, 2, 3].map((clustering) => ({ clustering, timestamp, marker: true, cells }))
+    for (const key of keys) put(store, mutationOf({ key, rows }))
+  }
+  writeAll(1)
+  const sink = new TextSink()
+  const reading = store.read(commandOf({ table: TABLE }), sink)
+  writeAll(2)
+  await made.settle(reading)
+
+  const timestamps = sink.lines.flatMap((line) => /marker@(\d)/.exec(line)?.[1] ?? []).join("")
+  expect(timestamps).toHaveLength(4 * keys.length)
+  expect(timestamps).toMatch(/^(1111)+(2222)+$/)
+})
