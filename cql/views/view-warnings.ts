@@ -93,16 +93,24 @@ function sumWarnings({ view, schema }: GroupedView): string[] {
     if (type !== "bigint" && !NARROW_INTEGERS.has(type)) return []
     // A bigint holds the sum of four billion ints.
     if (type === "bigint" && argument.kind === "cast" && isNarrow(argument.operand)) return []
-    const wider = type === "bigint" || isComputed(argument) ? "varint" : "bigint"
+    const isUntyped = columnsIn(argument).length === 0 && argument.kind !== "typeHint"
+    const typed = isUntyped ? withTypeHint(argument, type) : argument
+    const wider = type === "bigint" || isComputed(typed) ? "varint" : "bigint"
     return [
       `${expressionCql(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. `
-      + `Write sum(${expressionCql(widened(argument, wider))}) instead`,
+      + `Write sum(${expressionCql(widened(typed, wider))}) instead`,
     ]
   })
 }
 
-function isComputed({ kind }: Selectable): boolean {
-  return kind === "arithmetic" || kind === "tuple"
+/** CAST takes a constant only if its type is given. */
+function withTypeHint(term: Selectable, type: string): Selectable {
+  const text = expressionCql(term)
+  return parseExpression(`(${type}) ${term.kind === "constant" ? text : `(${text})`}`)
+}
+
+function isComputed(node: Selectable): boolean {
+  return node.kind === "negation" ? isComputed(node.operand) : node.kind === "arithmetic" || node.kind === "tuple"
 }
 
 /** Casts the operands rather than the result, since a product can wrap around before it is summed. */
@@ -111,6 +119,7 @@ function widened(node: Selectable, type: string): Selectable {
     const operand = (each: Selectable): Selectable => (isTerm(each) ? each : widened(each, type))
     return { ...node, left: operand(node.left), right: operand(node.right) }
   }
+  if (node.kind === "negation") return { ...node, operand: widened(node.operand, type) }
   // Parentheses are a tuple of one element.
   if (node.kind === "tuple") return { ...node, elements: node.elements.map((each) => widened(each, type)) }
   return parseExpression(`CAST(${expressionCql(node)} AS ${type})`)
