@@ -59,7 +59,7 @@ import type { Log } from "./log.ts"
 import { putSupersededAside } from "./members/self-replacement.ts"
 import { Logins } from "./security/logins.ts"
 import { rateLimited } from "./security/rate-limit.ts"
-import { type Membership, readMembership, writeMembership } from "./members/membership.ts"
+import { type Membership, openMembership, writeMembership } from "./members/membership.ts"
 import { type Proposal, logStart } from "./metadata/metadata-entry.ts"
 import { MetadataService } from "./metadata/metadata-service.ts"
 import type { NodePorts, NodeStore } from "./ports.ts"
@@ -170,7 +170,7 @@ export async function wireNode(ports: NodePorts, given: NodeConfig, log: Log, ev
   const lock = disk.lock(`${given.dataDirectory}/node.lock`)
   const config = await putSupersededAside(disk, given)
   const identity = await openIdentity(disk, config.dataDirectory, config.clusterName, random, config.onStaleData === "keep")
-  const saved = readMembership(disk, config.dataDirectory)
+  const saved = await openMembership(disk, config.dataDirectory)
   const network = await ports.openNetwork(identity, { self: saved?.self ?? 0, clusterId: saved?.state.clusterId ?? "" })
   const membership = saved ?? (await findMembership(config, identity, network, ports, log))
   const base = { ports, config, log, lock, identity, network, startedMicros, bugs: new BugLog(log, clock) }

@@ -1,5 +1,8 @@
 // Keys that an older release would misread, or would store in another form, while such a release is a member.
 import { beforeAll, expect, test, vi } from "vitest"
+import { MutationWriter } from "../../data/mutation.ts"
+import { encodeClustering } from "../../data/row-format.ts"
+import { runControl } from "../../node/controls/controls.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { ClientResult } from "../../simulation/simulated-client.ts"
 
@@ -68,4 +71,38 @@ test("sets inside vectors stay as bound, except in tables whose rows an older re
       expect((await bound(`SELECT k, c, v FROM ks.${source}`)).rows, source).toEqual([[stored, stored, stored]])
     }
   }
+})
+
+test("a restore beside an older release brings in no key that it would treat otherwise", async () => {
+  const target = await SimulatedCluster.start({ seed: 2, nodes: 1 })
+  vi.spyOn(target.node(1).metadata, "outdatedMember").mockReturnValue(target.state.nodes[0] ?? null)
+  const restore = (verb: string, body: Buffer): Promise<unknown> =>
+    target.wait(runControl(target.node(1).parts, verb, new URLSearchParams(), body))
+  const definitions = (): Buffer => {
+    const { schema } = cluster.state
+    const keyspaces = schema.keyspaces.filter(({ name }) => name === "saved")
+    return Buffer.from(JSON.stringify({ schema: { ...schema, keyspaces }, roles: { roles: [] } }))
+  }
+  await ask("CREATE KEYSPACE saved WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+  await ask("CREATE TABLE saved.t (k int, c text, v text, PRIMARY KEY (k, c))")
+  await ask(`CREATE MATERIALIZED VIEW saved.v AS SELECT * FROM saved.t
+    WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY (k, v, c)`)
+  await ask("CREATE TABLE saved.bags (k vector<set<int>, 1> PRIMARY KEY)")
+  await expect(restore("restoretables", definitions())).rejects.toThrow("table saved.bags requires every node")
+  await ask("DROP TABLE saved.bags")
+  await restore("restoretables", definitions())
+
+  const writer = new MutationWriter()
+  writer.begin(Buffer.alloc(4), 0, 4)
+  writer.beginUpdate(target.table("saved", "t").id)
+  const clustering = encodeClustering([Buffer.alloc(65_532, "x")])
+  const deletion = { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 }
+  writer.row({ isStatic: false, clustering, marker: null, deletion, cells: [], complexDeletions: [] })
+  writer.endUpdate()
+  writer.end()
+  await expect(restore("restorerows", writer.out.take())).rejects.toThrow("requires every node to be upgraded")
+
+  await restore("restorerest", definitions())
+  const insert = `INSERT INTO saved.t (k, c, v) VALUES (1, '', '${"x".repeat(65_532)}')`
+  await expect(target.wait(target.client(1).query(insert))).rejects.toThrow("of 65540 is longer")
 })

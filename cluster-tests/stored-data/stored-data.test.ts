@@ -7,13 +7,14 @@ import { dirname } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, readChanges } from "../../node/cdc/change-reader.ts"
+import { openMembership } from "../../node/members/membership.ts"
 import { SIMULATION_START_MICROS } from "../../runtime/simulated/scheduler.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"
 import { belvedere, temporaryDirectory } from "../processes/launcher.ts"
 import { JOBS, operate, run } from "../simulated/members.ts"
 import { OUTDATED_ANSWERS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
-import { MANY_PARTITIONS, storedDataOf } from "./stored-data.ts"
+import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
 
 const DAY_MS = 86_400_000
 /** As k, c, v. */
@@ -146,6 +147,34 @@ describe("views that 2aff1fc derived under the earlier rules", () => {
       expect((await client.execute(query)).rows.map((row) => row.values().join(" ")).sort(), query).toEqual(after)
     }
   })
+})
+
+test("a row that 9a3a0e9 stored under an unsorted set in a vector is read, changed and deleted by key", async () => {
+  const cluster = await open("9a3a0e9-vectors", 60_000)
+  const ask = async (node: number, text: string): Promise<(number | undefined)[]> => {
+    const options = { consistency: CONSISTENCY.all, values: [...text.matchAll(/\?/g)].map(() => UNSORTED_VECTOR) }
+    return (await cluster.wait(cluster.client(node).query(text, options))).rows.map(([v]) => v?.readInt32BE())
+  }
+  for (const node of [1, 2]) {
+    for (const source of ["t", "t WHERE k = ? AND c = ?", "by_c WHERE c = ?"]) {
+      expect(await ask(node, `SELECT v FROM ks.${source}`), `${source} on node ${node}`).toEqual([node])
+    }
+    await ask(node, "UPDATE ks.t SET v = 2 WHERE k = ? AND c = ?")
+    await ask(node, "WAIT FOR VIEW ks.by_c")
+    for (const each of [1, 2]) cluster.kill(each)
+    await startBoth(cluster)
+  }
+  await ask(2, "DELETE FROM ks.t WHERE k = ? AND c = ?")
+  expect(await ask(1, "SELECT v FROM ks.t")).toEqual([])
+})
+
+test("such a table keeps sorting if a release that sorted has run on the directory since", async () => {
+  const cluster = install("9a3a0e9-vectors", 60_000)
+  const { disk } = cluster.simulation.start(1)
+  disk.appendFile("node1/metadata.log").close()
+  const membership = await cluster.wait(openMembership(disk, "node1"))
+  const tables = membership?.state.schema.keyspaces.find(({ name }) => name === "ks")?.tables
+  expect(tables?.map(({ keepsVectors }) => keepsVectors)).toEqual([undefined, undefined])
 })
 
 describe("what only 2aff1fc writes", () => {

@@ -5,6 +5,9 @@ import { gunzipSync, gzipSync } from "node:zlib"
 /** More than an SSTable holds without a filter block. */
 export const MANY_PARTITIONS = 4200
 
+/** A vector<frozen<set<int>>, 1> as a client may bind it, with its set in descending order: [{9, 3}]. */
+export const UNSORTED_VECTOR = Buffer.from("14" + "00000002" + "0000000400000009" + "0000000400000003", "hex")
+
 export interface StoredData {
   readonly writtenAtMs: number
   readonly files: ReadonlyMap<string, Buffer>

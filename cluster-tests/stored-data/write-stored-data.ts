@@ -1,11 +1,12 @@
 // Makes an archive for stored-data.test.ts with another release, which must be checked out with its dependencies:
 //
-//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views]
+//   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views | --vectors]
 //
 // It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
 // node 1 ends with hints and view updates for it, and with writes that are only in the commit log. `--basic` leaves
 // out what the first release lacks: change capture, backups, manifests with a base and SSTables with filter blocks.
-// `--views` writes the views of outdated-views.ts and a backup of them instead.
+// `--views` writes the views of outdated-views.ts and a backup of them instead, and `--vectors` a row whose key has
+// an unsorted set inside a vector.
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -14,7 +15,7 @@ import { join, resolve } from "node:path"
 import { setTimeout } from "node:timers/promises"
 import { Client, errors, types } from "cassandra-driver"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
-import { MANY_PARTITIONS, packDirectory } from "./stored-data.ts"
+import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
 
 /** More than a manifest lists without a base. */
 const MANY_TABLES = 130
@@ -23,16 +24,16 @@ const SETTLE_MS = 12_000
 
 const [checkout = "", archive = "", flag] = process.argv.slice(2)
 if (checkout === "" || archive === "") {
-  throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views]")
+  throw new Error("Usage: write-stored-data.ts CHECKOUT ARCHIVE [--basic | --views | --vectors]")
 }
-const isBasic = flag === "--basic"
+const isBasic = flag === "--basic" || flag === "--vectors"
 const launcher = resolve(checkout, "node/launch.mjs")
 const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
 const client = new Client({ contactPoints: ["127.0.0.1"], localDataCenter: "datacenter1" })
 const nodes: ChildProcess[] = []
 try {
   for (const node of [1, 2]) await startNode(node)
-  await (flag === "--views" ? writeViews() : writeFormats())
+  await (flag === "--views" ? writeViews() : flag === "--vectors" ? writeVectors() : writeFormats())
   await setTimeout(SETTLE_MS)
   await Promise.all(nodes.map(kill))
   writeFileSync(archive, packDirectory(directory, Date.now()))
@@ -80,6 +81,17 @@ async function writeFormats(): Promise<void> {
 async function writeViews(): Promise<void> {
   for (const statement of [...OUTDATED_SCHEMA, ...OUTDATED_ROWS]) await run("all", statement)
   belvedere("backup", "backup")
+}
+
+async function writeVectors(): Promise<void> {
+  const type = "vector<frozen<set<int>>, 1>"
+  await run("all",
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
+    `CREATE TABLE ks.t (k ${type}, c ${type}, v int, PRIMARY KEY (k, c))`,
+    "CREATE MATERIALIZED VIEW ks.by_c AS SELECT * FROM ks.t WHERE k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, k)",
+  )
+  const options = { consistency: types.consistencies.all }
+  await client.execute("INSERT INTO ks.t (k, c, v) VALUES (?, ?, 1)", [UNSORTED_VECTOR, UNSORTED_VECTOR], options)
 }
 
 async function writeOnBoth(): Promise<void> {

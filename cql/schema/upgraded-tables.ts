@@ -10,26 +10,51 @@ export function withUpgradedTables(before: SchemaDescriptor, next: SchemaDescrip
   const earlier = new Map(before.keyspaces.flatMap(({ tables }) => tables).map((table) => [table.id, table]))
   const keyspaces = next.keyspaces.map((keyspace) => {
     if (before.keyspaces.includes(keyspace)) return keyspace
-    const keeping = new Set<TableId | undefined>()
-    for (const table of keyspace.tables) {
-      if (table.view === null && keepsVectors(table, earlier.get(table.id))) keeping.add(table.id)
-    }
-    const tables = keyspace.tables.map((table) => {
+    const tables = markVectors(keyspace.tables, (table) => keepsVectors(table, earlier.get(table.id))).map((table) => {
       const { id, view } = table
-      // A view is searched for the values that its tables hold.
-      const keeps = [id, view?.baseTable, view?.join?.rightTable].some((each) => keeping.has(each))
-      const marked = keeps && table.keepsVectors !== true ? { ...table, keepsVectors: true as const } : table
-      return view === null || earlier.has(id) ? marked : { ...marked, view: { ...view, longKeys: true as const } }
+      return view === null || earlier.has(id) ? table : { ...table, view: { ...view, longKeys: true as const } }
     })
     return { ...keyspace, tables }
   })
   return { ...next, keyspaces }
 }
 
+/** The schema of a release that never sorted sets inside vectors, with the marks that say so. Null: it needs none. */
+export function withVectorsKept(schema: SchemaDescriptor): SchemaDescriptor | null {
+  if (!schema.keyspaces.some(({ tables }) => tables.some(isAffected))) return null
+  const keyspaces = schema.keyspaces.map((each) => ({ ...each, tables: markVectors(each.tables, isAffected) }))
+  return { ...schema, keyspaces }
+}
+
+/** For views that are yet to be built, by nodes of which some do not know the mark. */
+export function withoutLongKeys(schema: SchemaDescriptor): SchemaDescriptor {
+  const unmarked = (table: TableDescriptor): TableDescriptor => {
+    if (table.view === null) return table
+    const { longKeys: _, ...view } = table.view
+    return { ...table, view }
+  }
+  return { ...schema, keyspaces: schema.keyspaces.map((each) => ({ ...each, tables: each.tables.map(unmarked) })) }
+}
+
+/** Marks the tables for which `keeps` holds, and their views, which are searched for the values of their tables. */
+function markVectors(
+  tables: readonly TableDescriptor[], keeps: (table: TableDescriptor) => boolean,
+): TableDescriptor[] {
+  const keeping = new Set<TableId | undefined>()
+  for (const table of tables) if (table.view === null && keeps(table)) keeping.add(table.id)
+  return tables.map((table) => {
+    const isKeeping = [table.id, table.view?.baseTable, table.view?.join?.rightTable].some((id) => keeping.has(id))
+    return isKeeping && table.keepsVectors !== true ? { ...table, keepsVectors: true } : table
+  })
+}
+
 function keepsVectors(table: TableDescriptor, earlier: TableDescriptor | undefined): boolean {
   if (table.keepsVectors === true) return true
-  const isAffected = ({ columns }: TableDescriptor): boolean => columns.some(({ type }) => hasSortableVector(type))
   return table !== earlier && isAffected(table) && (earlier === undefined || !isAffected(earlier))
+}
+
+function isAffected({ columns }: TableDescriptor): boolean {
+  return columns.some(({ type }) => hasSortableVector(type))
 }
 
 function hasSortableVector(type: CqlType): boolean {

@@ -3,7 +3,9 @@ import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluste
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
-import { CONSISTENCY, type RequestError } from "../../cql/errors.ts"
+import { checkLongClusterings } from "../../coordinator/views/key-limits.ts"
+import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
+import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
 import { withAllViewsCurrent } from "../../cql/views/view-copies.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
@@ -41,12 +43,16 @@ export const RESTORE_CONTROLS: Controls = withAllData({
     if (decodeMutations(body).some(({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS)) {
       throw new OperationError("These rows are of a table that is not being restored")
     }
-    const writes: Promise<void>[] = []
+    const mutations: Buffer[] = []
     for (let at = 0; at < body.length; at += body.readUInt32BE(at)) {
-      const mutation = body.subarray(at, at + body.readUInt32BE(at))
-      writes.push(write(node, schema.tableById(firstTable(mutation))?.keyspace ?? "", mutation))
+      mutations.push(body.subarray(at, at + body.readUInt32BE(at)))
     }
-    await Promise.all(writes)
+    try {
+      checkLongClusterings(body, mutations.length, node.metadata)
+    } catch (error) {
+      throw error instanceof RequestError ? new OperationError(error.message) : error
+    }
+    await Promise.all(mutations.map((each) => write(node, schema.tableById(firstTable(each))?.keyspace ?? "", each)))
   },
   restorerest: async (node, parameters, body) => {
     const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
@@ -74,8 +80,12 @@ async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return withAllViewsCurrent(schema)
+  const keeping = schema.keyspaces.flatMap(({ tables }) => tables).find((each) => each.keepsVectors && !each.view)
+  if (keeping !== undefined) {
+    throw new OperationError(outdatedMessage(outdated, `Restoring table ${keeping.keyspace}.${keeping.name}`))
+  }
   const newer = viewWithNewRules(schema)
-  if (newer === null) return schema
+  if (newer === null) return withoutLongKeys(schema)
   throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer}`))
 }
 

@@ -2,11 +2,13 @@
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
+import { withVectorsKept } from "../../cql/schema/upgraded-tables.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
+import { LogFile } from "../raft/log-file.ts"
 import { DEFAULTS, type NodeConfig, parseEndpoint } from "../settings/config.ts"
 import { readStateFile, writeStateFile } from "../state-file.ts"
 
@@ -32,6 +34,24 @@ export function readMembership(disk: Disk, directory: string): Membership | null
   const { self, state, unfinished, leader } = saved
   const known = (one: MetadataState): MetadataState => (leader === undefined ? one : withVoter(one, leader))
   return { self, state: known(state), ...(unfinished === undefined ? {} : { unfinished: known(unfinished) }) }
+}
+
+/**
+ * As `readMembership`, for a node that starts. Releases without a metadata log stored sets inside vectors as they were
+ * bound. If no later release has run here, the node that ordered the metadata records that as one more change, before
+ * the log begins, and the other nodes get it with that node's state.
+ */
+export async function openMembership(disk: Disk, directory: string): Promise<Membership | null> {
+  const membership = readMembership(disk, directory)
+  if (membership === null || LogFile.exists(disk, directory)) return membership
+  const { leader } = readStateFile(disk, `${directory}/${STATE_FILE}`) as OldMembership
+  const last = membership.unfinished ?? membership.state
+  const schema = leader === membership.self ? withVectorsKept(last.schema) : null
+  if (schema === null) return membership
+  const next = applyChange(last, { kind: "schema", expected: last.schemaEpoch, schema })
+  const marked = { ...membership, ...(membership.unfinished === undefined ? { state: next } : { unfinished: next }) }
+  await writeMembership(disk, directory, marked)
+  return marked
 }
 
 /**

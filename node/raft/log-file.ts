@@ -43,6 +43,10 @@ export class LogFile<Data> {
     this.#file = file
   }
 
+  static exists(disk: Disk, directory: string): boolean {
+    return disk.exists(`${directory}/${NAME}`)
+  }
+
   /** `state`: that of the metadata on this disk. Throws an Error that names the file when it is damaged. */
   static open<Data>(disk: Disk, directory: string, state: LogStart): LogFile<Data> {
     const { saved, end } = readLog<Data>(disk, directory, state)
