@@ -1,13 +1,13 @@
 // The row that an operation on a list sees: the existing row after the earlier operations of the same statement.
 // In `l = [0] + l, l[1] = 9` the index counts the 0.
-import { compareCells, isLiveCell, mergeRows } from "../../data/reconcile.ts"
-import type { Cell } from "../../data/row.ts"
+import { compareDeletions, strongerDeletion } from "../../data/range-tombstones.ts"
+import { compareCells, complexDeletionOf, isLiveCell, removes } from "../../data/reconcile.ts"
+import type { Cell, ComplexDeletion, Deletion } from "../../data/row.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
-import { assert } from "../../runtime/pure.ts"
 import type { BoundValues } from "../request.ts"
-import { ExistingRow } from "./existing-rows.ts"
+import type { ExistingRow } from "./existing-rows.ts"
 import type { RowDraft } from "./row-draft.ts"
 import type { Operation } from "./write-operation.ts"
 
@@ -19,68 +19,93 @@ export function applyOperations(
 ): void {
   let drafted: DraftedRow | null = null
   for (const operation of operations) {
-    if (operation.needsRead === true) drafted ??= new DraftedRow(existing, draft)
-    else drafted = null
+    if (operation.needsRead === true) drafted ??= new DraftedRow(operations, existing, draft)
     operation.apply(draft, values, drafted)
   }
 }
 
 /**
- * Merges the draft into the existing row once, then follows the draft cell by cell, because a merge for each of N
- * operations on a list of N elements would be quadratic. REQUIRES: cells added to the draft later overwrite or delete
- * live list elements, as all operations with `needsRead` do.
+ * Follows the draft cell by cell, because a merge for each of N operations on a list of N elements would be quadratic.
+ * REQUIRES: each list cell of the draft has a new path or that of a live element, so dead elements can be forgotten.
  */
 class DraftedRow {
-  readonly #merged: ExistingRow | null
   readonly #draft: RowDraft
-  /** The lists that the draft has changed since the merge, by column id. */
-  readonly #edited = new Map<number, Cell[]>()
-  readonly #columns = new Map<number, ColumnSchema>()
-  /** How many cells of the draft are accounted for. */
-  #seen: number
+  /** The lists that operations read, by column id. */
+  readonly #lists = new Map<number, DraftedList>()
+  #seenCells = 0
+  #seenDeletions = 0
 
-  constructor(existing: ExistingRow | null, draft: RowDraft) {
-    this.#merged = draft.isEmpty ? existing : merge(existing, draft)
+  constructor(operations: readonly Operation[], existing: ExistingRow | null, draft: RowDraft) {
     this.#draft = draft
-    this.#seen = draft.cells.length
+    for (const { column, needsRead } of operations) {
+      if (needsRead !== true || this.#lists.has(column.id)) continue
+      this.#lists.set(column.id, new DraftedList(existing, column))
+    }
   }
 
+  /** The live elements, valid until the next call. */
   cells(column: ColumnSchema): readonly Cell[] {
-    this.#columns.set(column.id, column)
-    const { cells } = this.#draft
-    while (this.#seen < cells.length) this.#edit(cells[this.#seen++] as Cell)
-    return this.#edited.get(column.id) ?? this.#merged?.cells(column) ?? []
-  }
-
-  #edit(cell: Cell): void {
-    const column = this.#columns.get(cell.column)
-    assert(column !== undefined && this.#merged !== null, "an operation reads a list before it changes an element")
-    const list = this.#edited.get(column.id) ?? [...this.#merged.cells(column)]
-    this.#edited.set(column.id, list)
-    const index = indexOfPath(list, cell.path as Uint8Array)
-    if (compareCells(cell, list[index] as Cell) <= 0) return
-    if (isLiveCell(cell, this.#draft.time.nowSeconds)) list[index] = cell
-    else list.splice(index, 1)
+    const { cells, complexDeletions, time } = this.#draft
+    while (this.#seenDeletions < complexDeletions.length) {
+      const { column: id, deletion } = complexDeletions[this.#seenDeletions++] as ComplexDeletion
+      this.#lists.get(id)?.delete(deletion)
+    }
+    while (this.#seenCells < cells.length) {
+      const cell = cells[this.#seenCells++] as Cell
+      this.#lists.get(cell.column)?.write(cell, time.nowSeconds)
+    }
+    return (this.#lists.get(column.id) as DraftedList).cells
   }
 }
 
-function merge(existing: ExistingRow | null, draft: RowDraft): ExistingRow | null {
-  const written = draft.build(existing?.row.isStatic ?? false, null)
-  const row = mergeRows(existing === null ? [written] : [existing.row, written], null)
-  return row === null ? null : new ExistingRow(row, draft.time.nowSeconds)
+class DraftedList {
+  /** Live, in the order of the list. */
+  cells: readonly Cell[]
+  /** `cells`, once they are a copy: the statements of a batch share the existing row. */
+  #own: Cell[] | null = null
+  /** The strongest deletion of the row or the list. It also removes new cells with an older timestamp. */
+  #deletion: Deletion | null
+
+  constructor(existing: ExistingRow | null, column: ColumnSchema) {
+    this.cells = existing?.cells(column) ?? []
+    const row = existing?.row
+    this.#deletion = strongerDeletion(row?.deletion ?? null, complexDeletionOf(row?.complexDeletions ?? [], column.id))
+  }
+
+  delete(deletion: Deletion): void {
+    if (this.#deletion !== null && compareDeletions(deletion, this.#deletion) <= 0) return
+    this.#deletion = deletion
+    this.cells = this.#own = this.cells.filter((cell) => !removes(deletion, cell.timestampHigh, cell.timestampLow))
+  }
+
+  write(cell: Cell, nowSeconds: number): void {
+    if (removes(this.#deletion, cell.timestampHigh, cell.timestampLow)) return
+    const list = (this.cells = this.#own ??= [...this.cells])
+    const index = firstNotBefore(list, cell)
+    const known = list[index]
+    const isLive = isLiveCell(cell, nowSeconds)
+    if (known === undefined || compareByPath(known, cell) !== 0) {
+      if (isLive) list.splice(index, 0, cell)
+    } else if (compareCells(cell, known) > 0) {
+      if (isLive) list[index] = cell
+      else list.splice(index, 1)
+    }
+  }
 }
 
-/** REQUIRES: the list has an element with this path. */
-function indexOfPath(list: readonly Cell[], path: Uint8Array): number {
+function firstNotBefore(list: readonly Cell[], cell: Cell): number {
   let low = 0
   let high = list.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    const other = (list[middle] as Cell).path as Uint8Array
-    const order = comparePaths(other, 0, other.length, path, 0, path.length)
-    if (order === 0) return middle
-    if (order < 0) low = middle + 1
+    if (compareByPath(list[middle] as Cell, cell) < 0) low = middle + 1
     else high = middle
   }
-  assert(false, "an operation changes an element that it has read")
+  return low
+}
+
+function compareByPath(a: Cell, b: Cell): number {
+  const x = a.path as Uint8Array
+  const y = b.path as Uint8Array
+  return comparePaths(x, 0, x.length, y, 0, y.length)
 }

@@ -25,6 +25,10 @@ export class RowDraft {
   get cells(): readonly Cell[] {
     return this.#cells
   }
+  /** In the order written. */
+  get complexDeletions(): readonly ComplexDeletion[] {
+    return this.#complexDeletions
+  }
 
   /** A value, which expires when the statement has a TTL. */
   put(column: number, path: Uint8Array | null, value: Uint8Array): void {

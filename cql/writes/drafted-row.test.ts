@@ -1,0 +1,91 @@
+import fc from "fast-check"
+import { expect, test } from "vitest"
+import { isLiveCell, mergeRows } from "../../data/reconcile.ts"
+import type { Cell, Row } from "../../data/row.ts"
+import type { ColumnSchema } from "../../data/schema.ts"
+import { parseType } from "../../data/types/type-name.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import { NO_VALUES } from "../statements/bind-variables.ts"
+import { applyOperations } from "./drafted-row.ts"
+import { type ExistingCells, ExistingRow } from "./existing-rows.ts"
+import { BallotPaths } from "./list-paths.ts"
+import { RowDraft } from "./row-draft.ts"
+import type { Operation } from "./write-operation.ts"
+
+const NOW_SECONDS = 1000
+const LISTS = [1, 2].map((id) => ({ id, type: parseType("list<int>", () => null) }) as ColumnSchema)
+
+function draftAt(timestamp: number, ttlSeconds: number = 0): RowDraft {
+  return new RowDraft({
+    timestampHigh: 0, timestampLow: timestamp, ttlSeconds, nowSeconds: NOW_SECONDS, listPaths: null,
+  })
+}
+
+/** Both lists were set at the timestamp, to `size` elements. */
+function storedRow(timestamp: number, size: number): Row {
+  const draft = draftAt(timestamp)
+  const paths = new BallotPaths(1.7e15)
+  for (const { id } of LISTS) {
+    draft.clearBefore(id)
+    for (let index = 0; index < size; index++) draft.put(id, paths.append(), Buffer.of(index % 4))
+  }
+  return draft.build(false, draft.marker())
+}
+
+const KINDS = ["append", "prepend", "clear", "set", "delete"] as const
+
+function operationOf(kind: (typeof KINDS)[number], column: ColumnSchema, index: number, paths: BallotPaths): Operation {
+  const needsRead = kind === "set" || kind === "delete"
+  const apply = (draft: RowDraft, _: unknown, existing: ExistingCells | null): void => {
+    if (kind === "clear") return draft.clear(column.id)
+    const path = needsRead ? existing?.cells(column)[index]?.path : paths[kind]()
+    if (path === undefined) return
+    if (kind === "delete") draft.remove(column.id, path)
+    else draft.put(column.id, path, Buffer.of(index))
+  }
+  return { column, simple: null, needsRead, apply }
+}
+
+test("each operation sees the merge of the existing row and the operations before it", () => {
+  const kinds = fc.constantFrom(...KINDS, ...KINDS.filter((kind) => kind !== "clear"))
+  const steps = fc.array(fc.tuple(kinds, fc.constantFrom(...LISTS), fc.nat(5)), { maxLength: 30, size: "max" })
+  const stored = fc.option(fc.tuple(fc.nat(5), fc.nat(11)).map(([size, deletedAt]): Row => {
+    const deletion = deletedAt < 10 ? draftAt(deletedAt).deletion() : null
+    return mergeRows([{ ...storedRow(10, size), deletion }], null)!
+  }))
+  const times = fc.tuple(fc.integer({ min: 7, max: 12 }), fc.constantFrom(0, 60))
+  fc.assert(fc.property(stored, steps, times, (row, drawn, [timestamp, ttlSeconds]) => {
+    const paths = new BallotPaths(1.8e15)
+    const check = (column: ColumnSchema): Operation => ({
+      column, simple: null, needsRead: true,
+      apply: (draft, _, seen) => {
+        const merged = mergeRows([draft.build(false, null), ...(row === null ? [] : [row])], null)
+        const expected = merged === null ? [] : new ExistingRow(merged, NOW_SECONDS).cells(column)
+        expect(seen?.cells(column) ?? []).toEqual(expected)
+      },
+    })
+    const operations = drawn.map(([kind, column, index]) => operationOf(kind, column, index, paths))
+    const existing = row === null ? null : new ExistingRow(row, NOW_SECONDS)
+    applyOperations([...operations, ...LISTS.map(check)], draftAt(timestamp, ttlSeconds), NO_VALUES, existing)
+  }), { numRuns: 300 })
+})
+
+test("appends between operations by index do not make each of those read the whole list", () => {
+  const size = 300
+  let reads = 0
+  const counted = (cell: Cell): Cell => new Proxy(cell, {
+    get: (target, name) => {
+      reads++
+      return target[name as keyof Cell]
+    },
+  })
+  const row = storedRow(10, size)
+  const paths = new BallotPaths(1.8e15)
+  const list = LISTS[0] as ColumnSchema
+  const operations = Array.from({ length: 2 * size }, (_, index) =>
+    operationOf(index % 2 === 0 ? "append" : "set", list, index >> 1, paths))
+  const draft = draftAt(20)
+  applyOperations(operations, draft, NO_VALUES, new ExistingRow({ ...row, cells: row.cells.map(counted) }, NOW_SECONDS))
+  expect(draft.cells.filter((cell) => isLiveCell(cell, NOW_SECONDS)).length).toBe(2 * size)
+  expect(reads).toBeLessThan(100 * size)
+})
