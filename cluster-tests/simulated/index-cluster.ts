@@ -3,6 +3,7 @@ import { expect } from "vitest"
 import type { Consistency } from "../../cql/errors.ts"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { compileStatement } from "../../cql/compile.ts"
+import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -64,11 +65,19 @@ export async function sweep(cluster: SimulatedCluster, below: (bound: number) =>
   }
 }
 
-/** From now on a read of more than one partition of the table fails the test. */
-export function refuseScans(store: LocalStore): void {
-  const read = store.read.bind(store)
-  store.read = (command, sink) => {
-    assert(command.table.name !== "t" || command.target.kind === "partition", "an index is asked, not all rows")
-    return read(command, sink)
+/**
+ * From now on a read of more than one partition of the table fails the test. A search for several terms scans by design
+ * when it finds more entries than it may sort, so those two limits return to their production values.
+ */
+export function refuseScans(cluster: SimulatedCluster): void {
+  const { indexSortedEntries, indexSortedBytes } = DEFAULT_SIZES
+  for (const node of cluster.running) {
+    Object.assign(node.parts.sizes, { indexSortedEntries, indexSortedBytes })
+    const store: LocalStore = node.store
+    const read = store.read.bind(store)
+    store.read = (command, sink) => {
+      assert(command.table.name !== "t" || command.target.kind === "partition", "an index is asked, not all rows")
+      return read(command, sink)
+    }
   }
 }

@@ -46,14 +46,10 @@ forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (se
     expect(await query(`SELECT k, c, s, v, w, l, m FROM app.t WHERE ${where} ALLOW FILTERING`), where).toEqual(expected)
   }
   await built(cluster, INDEXES.length)
-  for (const { store } of cluster.running) refuseScans(store)
+  await compareAll(query, QUERIES, [CONSISTENCY.quorum])
+  refuseScans(cluster)
   await sweep(cluster, below)
-  for (const where of QUERIES) {
-    const expected = await query(`SELECT k, c, s, v, w, l, m FROM app.u WHERE ${where} ALLOW FILTERING`)
-    for (const level of [CONSISTENCY.quorum, CONSISTENCY.all]) {
-      expect(await query(`SELECT k, c, s, v, w, l, m FROM app.t WHERE ${where} ALLOW FILTERING`, level), `${where} at the end`).toEqual(expected)
-    }
-  }
+  await compareAll(query, QUERIES, [CONSISTENCY.quorum, CONSISTENCY.all])
 })
 
 forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, async (seed) => {
@@ -75,14 +71,23 @@ forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, 
     if (below(20) === 0) await cluster.wait(cluster.node(1 + below(5)).store.flush())
   }
   await built(cluster, INDEXES.length)
-  for (const { store } of cluster.running) refuseScans(store)
-  for (const where of [...QUERIES, "v >= 0 AND token(k) > 0", "v = 3 AND token(k) <= 1000000000000000000"]) {
-    const expected = await query(`SELECT k, c, s, v, w, l, m FROM app.u WHERE ${where} ALLOW FILTERING`, CONSISTENCY.one)
-    for (const level of [CONSISTENCY.one, CONSISTENCY.quorum]) {
-      expect(await query(`SELECT k, c, s, v, w, l, m FROM app.t WHERE ${where} ALLOW FILTERING`, level), where).toEqual(expected)
-    }
-  }
+  const queries = [...QUERIES, "v >= 0 AND token(k) > 0", "v = 3 AND token(k) <= 1000000000000000000"]
+  await compareAll(query, queries, [CONSISTENCY.quorum])
+  refuseScans(cluster)
+  await compareAll(query, queries, [CONSISTENCY.one, CONSISTENCY.quorum])
 })
+
+/** Each query gives the same rows with indexes, at each level, as without. */
+async function compareAll(
+  query: (text: string, consistency: Consistency) => Promise<string[]>, queries: string[], levels: Consistency[],
+): Promise<void> {
+  const select = (table: string, where: string): string =>
+    `SELECT k, c, s, v, w, l, m FROM ${table} WHERE ${where} ALLOW FILTERING`
+  for (const where of queries) {
+    const expected = await query(select("app.u", where), CONSISTENCY.quorum)
+    for (const level of levels) expect(await query(select("app.t", where), level), where).toEqual(expected)
+  }
+}
 
 function randomWrite(below: (bound: number) => number, timestamp: number): string {
   const key = `k = ${below(4)} AND c = ${below(8)}`

@@ -127,7 +127,7 @@ forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, asyn
     if (waiting.length === 0 && step % 5 === 0) await compare(CONSISTENCY.quorum)
   }
   await built(cluster, INDEXES.length)
-  for (const { store } of cluster.running) refuseScans(store)
+  refuseScans(cluster)
   await sweep(cluster, below)
   for (let count = 0; count < 60; count++) await compare(below(2) === 0 ? CONSISTENCY.quorum : CONSISTENCY.all)
   // Random writes may leave few rows, but a run in which nothing is found says nothing.
