@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { ERROR_CODE } from "../../cql/errors.ts"
 import { type RolesDescriptor, rolesOf } from "../../data/roles.ts"
+import type { SchemaDescriptor } from "../../data/schema.ts"
 import { SimulatedCluster } from "../../simulation/cluster.ts"
 import type { ClientResult } from "../../simulation/simulated-client.ts"
 
@@ -34,6 +35,25 @@ test("expressions just below the limit are evaluated", async () => {
   await query(`INSERT INTO ks.deep (k, v) VALUES (1, ${chains("(int) 0", 2, 540)})`)
   const { rows } = await query(`SELECT ${chains("v", 2, 540)} FROM ks.deep`)
   expect(rows[0]![0]!.readInt32BE()).toBe(4 * 540)
+})
+
+test("a stored aggregate view that is deeper than the limit stays readable", async () => {
+  const configure = () => ({ hasViewExtensions: true })
+  const start = (schema: SchemaDescriptor): Promise<SimulatedCluster> =>
+    SimulatedCluster.start({ seed: 1, nodes: 1, schema, configure })
+  const first = await start(testSchema(1))
+  for (const text of [
+    "CREATE TABLE ks.counted (k int PRIMARY KEY, g int)",
+    "CREATE MATERIALIZED VIEW ks.n AS SELECT g, count(*) + 12345 AS n FROM ks.counted GROUP BY g",
+  ]) await first.wait(first.client(1).query(text))
+  // Earlier releases had no limit, and stored such a definition.
+  const stored = JSON.stringify(first.state.schema).replaceAll("count(*) + 12345", chains("count(*)", 2, 600))
+  const cluster = await start(JSON.parse(stored) as SchemaDescriptor)
+  const run = (text: string): Promise<ClientResult> => cluster.wait(cluster.client(1).query(text))
+  await run("INSERT INTO ks.counted (k, g) VALUES (1, 1)")
+  await run("WAIT FOR VIEW ks.n")
+  const { rows } = await run("SELECT n FROM ks.n")
+  expect(rows[0]![0]!.readBigInt64BE()).toBe(1201n)
 })
 
 test("JSON", async () => {

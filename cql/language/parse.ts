@@ -31,6 +31,14 @@ export function parseCounted(text: string): { readonly statement: Statement; rea
   return { statement, tokenCount: stream.count }
 }
 
+/** Parses a statement made from the schema. Its depth is not limited, because earlier releases stored deeper ones. */
+export function parseStored(text: string): Statement {
+  const stream = new TokenStream(text)
+  const statement = parseAny(stream)
+  stream.expectEnd()
+  return statement
+}
+
 function parseAny(stream: TokenStream): Statement {
   if (stream.takeWord("select")) return withCheck(parseSelect(stream), stream)
   if (stream.takeWord("insert")) return parseInsert(stream)

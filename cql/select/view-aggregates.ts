@@ -4,7 +4,7 @@ import { groupDepth } from "../../data/view-groups.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
-import { parseStatement } from "../language/parse.ts"
+import { parseStored } from "../language/parse.ts"
 import { BindVariables } from "../statements/bind-variables.ts"
 import type { CompileContext } from "../statements/term.ts"
 import { TIMELESS } from "../views/computation.ts"
@@ -42,7 +42,7 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
   let definition = definitions.get(groups)
   if (definition === undefined) {
     const having = groups.having === undefined ? "" : ` HAVING ${groups.having}`
-    const statement = parseStatement(`SELECT ${groups.selectors.join(", ")} FROM t${having}`) as SelectStatement
+    const statement = parseStored(`SELECT ${groups.selectors.join(", ")} FROM t${having}`) as SelectStatement
     const selectors = (statement.selectors as readonly Selector[])
       .map((selector, index) => ({ ...selector, alias: (groups.columns[index] as ColumnDescriptor).name }))
     const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
