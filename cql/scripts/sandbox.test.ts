@@ -6,6 +6,7 @@ import type { CqlValue } from "../../data/types/operations.ts"
 import { decodeValue, encodeValue } from "../../data/types/type-operations.ts"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
+import type { JavaParser } from "../java/syntax.ts"
 import { ScriptSandbox } from "./sandbox.ts"
 import { ScriptError } from "./script-host.ts"
 
@@ -189,6 +190,31 @@ test("more functions than are kept: those that fell out load themselves again", 
   const scripts = Array.from({ length: 300 }, (_, index) => sandbox.compile({ ...SCRIPT, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int"), body: `return x + ${index}` }))
   const one = encodeValue(type("int"), 1)
   expect(scripts.map((script) => script([one])?.readInt32BE(0))).toEqual(scripts.map((_, index) => index + 1))
+})
+
+test("large functions fall out of the cache long before it has many", () => {
+  const parser = loadJavaParser<JavaParser>()
+  let parses = 0
+  const counting: JavaParser = {
+    parse: (text) => parser.parse(text),
+    startParse: (text) => parser.startParse(text),
+    configure: (options) => {
+      parses++
+      return parser.configure(options)
+    },
+  }
+  const deps = { load: loadQuickJs, loadJavaParser: () => counting, nowMicros: () => 0, limits: LIMITS }
+  const own = new ScriptSandbox(deps)
+  const signature = { ...SCRIPT, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int") }
+  const isKept = (): boolean => {
+    const before = parses
+    own.compile({ ...signature, language: "java", body: "return x;" })
+    return parses === before
+  }
+  expect([isKept(), isKept()]).toEqual([false, true])
+  const comment = "x".repeat(1 << 19)
+  for (let index = 0; index < 8; index++) own.compile({ ...signature, body: `return ${index} // ${comment}` })
+  expect([isKept(), isKept()]).toEqual([false, true])
 })
 
 test("the calls of one request have the time of one call together, those of another or a later turn have their own", () => {

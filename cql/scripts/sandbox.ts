@@ -25,6 +25,8 @@ import { type Shape, type Wire, WireError, fromWire, isPlain, shapeOf, toWire } 
 
 const STACK_BYTES = 256 * 1024
 const MAX_KEPT = 256
+/** Of the definitions that are kept. The one used last stays, however large it is. */
+const MAX_KEPT_CHARACTERS = 4 << 20
 /** For parsing a body, unless the limit of a call is higher. */
 const LOAD_TIMEOUT_MS = 1000
 
@@ -49,6 +51,7 @@ export class ScriptSandbox implements ScriptHost {
   readonly #budget: CallBudget
   /** By definition, the one used last at the end. */
   readonly #scripts = new Map<string, LoadedScript>()
+  #keptCharacters = 0
   #world: World | null = null
   #javaParser: JavaParser | null = null
 
@@ -66,15 +69,20 @@ export class ScriptSandbox implements ScriptHost {
     const key = JSON.stringify([language, calledOnNullInput, argumentNames, argumentTypes, returnType, body])
     const script = this.#scripts.get(key) ?? new LoadedScript(definition, this.#translated(definition))
     this.#guarded(() => this.#loaded(script))
-    this.#scripts.delete(key)
-    this.#scripts.set(key, script)
-    const [oldest] = this.#scripts
-    if (this.#scripts.size > MAX_KEPT && oldest !== undefined) {
-      this.#scripts.delete(oldest[0])
-      // A plan that still holds it loads it again.
-      this.#guarded(() => this.#unload(oldest[1]))
-    }
+    this.#keep(key, script)
     return (args) => script.resultOf(this.#guarded(() => this.#call(script, args)))
+  }
+
+  #keep(key: string, script: LoadedScript): void {
+    if (!this.#scripts.delete(key)) this.#keptCharacters += key.length
+    this.#scripts.set(key, script)
+    for (const [oldestKey, oldest] of this.#scripts) {
+      if (oldest === script || (this.#scripts.size <= MAX_KEPT && this.#keptCharacters <= MAX_KEPT_CHARACTERS)) return
+      this.#scripts.delete(oldestKey)
+      this.#keptCharacters -= oldestKey.length
+      // A plan that still holds it loads it again.
+      this.#guarded(() => this.#unload(oldest))
+    }
   }
 
   /** Null for JavaScript. Throws ScriptError, with the line, when the body is no Java that can be translated. */
