@@ -1,13 +1,16 @@
 import fc from "fast-check"
 import { expect, test } from "vitest"
-import { isLiveCell, mergeRows } from "../../data/reconcile.ts"
+import { mergeRows } from "../../data/reconcile.ts"
 import type { Cell, Row } from "../../data/row.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
+import { packCollection } from "../../data/types/collections.ts"
 import { parseType } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { NO_VALUES } from "../statements/bind-variables.ts"
+import type { CompiledTerm } from "../statements/term.ts"
 import { applyOperations } from "./drafted-row.ts"
 import { type ExistingCells, ExistingRow } from "./existing-rows.ts"
+import { compileListSubtraction } from "./list-operations.ts"
 import { BallotPaths } from "./list-paths.ts"
 import { RowDraft } from "./row-draft.ts"
 import type { Operation } from "./write-operation.ts"
@@ -21,20 +24,25 @@ function draftAt(timestamp: number, ttlSeconds: number = 0): RowDraft {
   })
 }
 
-/** Both lists were set at the timestamp, to `size` elements. */
-function storedRow(timestamp: number, size: number): Row {
+/** Both lists were set at the timestamp, to `size` elements with so many different values. */
+function storedRow(timestamp: number, size: number, values: number = 4): Row {
   const draft = draftAt(timestamp)
   const paths = new BallotPaths(1.7e15)
   for (const { id } of LISTS) {
     draft.clearBefore(id)
-    for (let index = 0; index < size; index++) draft.put(id, paths.append(), Buffer.of(index % 4))
+    for (let index = 0; index < size; index++) draft.put(id, paths.append(), Buffer.of(index % values))
   }
   return draft.build(false, draft.marker())
 }
 
-const KINDS = ["append", "prepend", "clear", "set", "delete"] as const
+const KINDS = ["append", "prepend", "clear", "set", "delete", "subtract"] as const
+type Kind = (typeof KINDS)[number]
 
-function operationOf(kind: (typeof KINDS)[number], column: ColumnSchema, index: number, paths: BallotPaths): Operation {
+function operationOf(kind: Kind, column: ColumnSchema, index: number, paths: BallotPaths): Operation {
+  if (kind === "subtract") {
+    const term: Pick<CompiledTerm, "value"> = { value: () => packCollection(1, [Buffer.of(index)]) }
+    return compileListSubtraction(column, term as CompiledTerm)
+  }
   const needsRead = kind === "set" || kind === "delete"
   const apply = (draft: RowDraft, _: unknown, existing: ExistingCells | null): void => {
     if (kind === "clear") return draft.clear(column.id)
@@ -55,23 +63,27 @@ test("each operation sees the merge of the existing row and the operations befor
   }))
   const times = fc.tuple(fc.integer({ min: 7, max: 12 }), fc.constantFrom(0, 60))
   fc.assert(fc.property(stored, steps, times, (row, drawn, [timestamp, ttlSeconds]) => {
+    const [draft, expected] = [draftAt(timestamp, ttlSeconds), draftAt(timestamp, ttlSeconds)]
     const paths = new BallotPaths(1.8e15)
-    const check = (column: ColumnSchema): Operation => ({
-      column, simple: null, needsRead: true,
-      apply: (draft, _, seen) => {
-        const merged = mergeRows([draft.build(false, null), ...(row === null ? [] : [row])], null)
-        const expected = merged === null ? [] : new ExistingRow(merged, NOW_SECONDS).cells(column)
-        expect(seen?.cells(column) ?? []).toEqual(expected)
-      },
-    })
     const operations = drawn.map(([kind, column, index]) => operationOf(kind, column, index, paths))
-    const existing = row === null ? null : new ExistingRow(row, NOW_SECONDS)
-    applyOperations([...operations, ...LISTS.map(check)], draftAt(timestamp, ttlSeconds), NO_VALUES, existing)
+    applyOperations(operations, draft, NO_VALUES, row === null ? null : new ExistingRow(row, NOW_SECONDS))
+
+    const samePaths = new BallotPaths(1.8e15)
+    for (const [kind, column, index] of drawn) {
+      const merged = mergeRows([expected.build(false, null), ...(row === null ? [] : [row])], null)
+      const cells = merged === null ? [] : new ExistingRow(merged, NOW_SECONDS).cells(column)
+      const takeEqual = (_: unknown, wanted: Buffer): Cell[] => cells.filter(({ value }) => wanted.equals(value!))
+      operationOf(kind, column, index, samePaths).apply(expected, NO_VALUES, { cells: () => cells, takeEqual })
+    }
+    expect(draft.build(false, null)).toEqual(expected.build(false, null))
   }), { numRuns: 300 })
 })
 
-test("appends between operations by index do not make each of those read the whole list", () => {
-  const size = 300
+test.each<[string, Kind[]]>([
+  ["appends between operations by index", ["append", "set"]],
+  ["removals by value", ["subtract"]],
+])("%s do not each read the whole list", (_, kinds) => {
+  const size = 250
   let reads = 0
   const counted = (cell: Cell): Cell => new Proxy(cell, {
     get: (target, name) => {
@@ -79,13 +91,12 @@ test("appends between operations by index do not make each of those read the who
       return target[name as keyof Cell]
     },
   })
-  const row = storedRow(10, size)
+  const row = storedRow(10, size, size)
   const paths = new BallotPaths(1.8e15)
-  const list = LISTS[0] as ColumnSchema
-  const operations = Array.from({ length: 2 * size }, (_, index) =>
-    operationOf(index % 2 === 0 ? "append" : "set", list, index >> 1, paths))
+  const operations = Array.from({ length: size }, (_, index) =>
+    kinds.map((kind) => operationOf(kind, LISTS[0] as ColumnSchema, index, paths))).flat()
   const draft = draftAt(20)
   applyOperations(operations, draft, NO_VALUES, new ExistingRow({ ...row, cells: row.cells.map(counted) }, NOW_SECONDS))
-  expect(draft.cells.filter((cell) => isLiveCell(cell, NOW_SECONDS)).length).toBe(2 * size)
-  expect(reads).toBeLessThan(100 * size)
+  expect(draft.cells.length).toBe(operations.length)
+  expect(reads).toBeLessThan(60 * size)
 })

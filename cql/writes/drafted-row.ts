@@ -6,8 +6,9 @@ import type { Cell, ComplexDeletion, Deletion } from "../../data/row.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { BoundValues } from "../request.ts"
-import type { ExistingRow } from "./existing-rows.ts"
+import { type CellsByValue, type ExistingCells, type ExistingRow, addByValue } from "./existing-rows.ts"
 import type { RowDraft } from "./row-draft.ts"
 import type { Operation } from "./write-operation.ts"
 
@@ -28,7 +29,7 @@ export function applyOperations(
  * Follows the draft cell by cell, because a merge for each of N operations on a list of N elements would be quadratic.
  * REQUIRES: each list cell of the draft has a new path or that of a live element, so dead elements can be forgotten.
  */
-class DraftedRow {
+class DraftedRow implements ExistingCells {
   readonly #draft: RowDraft
   /** The lists that operations read, by column id. */
   readonly #lists = new Map<number, DraftedList>()
@@ -43,8 +44,15 @@ class DraftedRow {
     }
   }
 
-  /** The live elements, valid until the next call. */
   cells(column: ColumnSchema): readonly Cell[] {
+    return this.#current(column).cells
+  }
+
+  takeEqual(column: ColumnSchema, value: Buffer): readonly Cell[] {
+    return this.#current(column).takeEqual(value.toString("latin1"))
+  }
+
+  #current(column: ColumnSchema): DraftedList {
     const { cells, complexDeletions, time } = this.#draft
     while (this.#seenDeletions < complexDeletions.length) {
       const { column: id, deletion } = complexDeletions[this.#seenDeletions++] as ComplexDeletion
@@ -54,7 +62,7 @@ class DraftedRow {
       const cell = cells[this.#seenCells++] as Cell
       this.#lists.get(cell.column)?.write(cell, time.nowSeconds)
     }
-    return (this.#lists.get(column.id) as DraftedList).cells
+    return this.#lists.get(column.id) as DraftedList
   }
 }
 
@@ -65,11 +73,27 @@ class DraftedList {
   #own: Cell[] | null = null
   /** The strongest deletion of the row or the list. It also removes new cells with an older timestamp. */
   #deletion: Deletion | null
+  readonly #existing: ExistingRow | null
+  readonly #column: ColumnSchema
+  /** What the statement has written, except what `takeEqual` has returned. */
+  readonly #written: CellsByValue = new Map()
+  /** The values whose existing cells `takeEqual` has returned. */
+  readonly #taken = new Set<string>()
 
   constructor(existing: ExistingRow | null, column: ColumnSchema) {
+    this.#existing = existing
+    this.#column = column
     this.cells = existing?.cells(column) ?? []
     const row = existing?.row
     this.#deletion = strongerDeletion(row?.deletion ?? null, complexDeletionOf(row?.complexDeletions ?? [], column.id))
+  }
+
+  takeEqual(value: string): Cell[] {
+    const stored = this.#taken.has(value) ? [] : (this.#existing?.byValue(this.#column).get(value) ?? [])
+    const candidates = stored.concat(this.#written.get(value) ?? [])
+    this.#taken.add(value)
+    this.#written.delete(value)
+    return candidates.filter((cell) => this.cells[firstNotBefore(this.cells, cell)] === cell)
   }
 
   delete(deletion: Deletion): void {
@@ -84,6 +108,7 @@ class DraftedList {
     const index = firstNotBefore(list, cell)
     const known = list[index]
     const isLive = isLiveCell(cell, nowSeconds)
+    if (isLive) addByValue(this.#written, cell)
     if (known === undefined || compareByPath(known, cell) !== 0) {
       if (isLive) list.splice(index, 0, cell)
     } else if (compareCells(cell, known) > 0) {

@@ -19,7 +19,23 @@ import { assembleCollection, sortByPath } from "../select/select-collections.ts"
 import { ByClustering } from "./by-clustering.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
 
-export type ExistingCells = Pick<ExistingRow, "cells">
+/** The lists that an operation starts from. */
+export interface ExistingCells {
+  /** The live elements in order, valid until the next call. */
+  cells(column: ColumnSchema): readonly Cell[]
+  /** The live elements with this value. REQUIRES: the caller deletes them, so later calls may leave them out. */
+  takeEqual(column: ColumnSchema, value: Buffer): readonly Cell[]
+}
+
+/** Cells by their values' bytes, as Latin-1. */
+export type CellsByValue = Map<string, Cell[]>
+
+export function addByValue(byValue: CellsByValue, cell: Cell): void {
+  const key = Buffer.from(cell.value as Uint8Array).toString("latin1")
+  const known = byValue.get(key)
+  if (known === undefined) byValue.set(key, [cell])
+  else known.push(cell)
+}
 
 /** One row, or the static row, that has something alive. */
 export class ExistingRow {
@@ -30,6 +46,7 @@ export class ExistingRow {
   // By column id. A statement may have thousands of operations or conditions on one large collection.
   #collections: Map<number, readonly Cell[]> | null = null
   #parts: Map<number, ValueParts | null> | null = null
+  #byValue: Map<number, CellsByValue> | null = null
 
   constructor(row: Row, nowSeconds: number) {
     this.clustering = row.clustering
@@ -51,6 +68,16 @@ export class ExistingRow {
     const cells = column.type.kind === "list" && live.length > 0 ? sortByPath(nativeType("timeuuid"), live) : live
     this.#collections.set(column.id, cells)
     return cells
+  }
+
+  /** The live cells of a list. */
+  byValue(column: ColumnSchema): CellsByValue {
+    const known = (this.#byValue ??= new Map()).get(column.id)
+    if (known !== undefined) return known
+    const byValue: CellsByValue = new Map()
+    for (const cell of this.cells(column)) addByValue(byValue, cell)
+    this.#byValue.set(column.id, byValue)
+    return byValue
   }
 
   /** The parts of a collection or user type, or null. */

@@ -1,6 +1,6 @@
 // The operations on lists that start from the list as it is: setting and deleting an element by its index, and removing
 // values. The elements' cells are found by reading, and only their paths are written.
-import { Buffer, assert } from "../../runtime/pure.ts"
+import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { Cell } from "../../data/row.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
@@ -46,9 +46,8 @@ export function compileListSubtraction(column: ColumnSchema, term: CompiledTerm)
   return { column, simple: null, needsRead: true, apply: (row, values, existing) => {
     const bytes = term.value(values)
     if (bytes === null || bytes === UNSET || existing === null) return
-    const removed = new Set(unpackCollection(bytes).map((element) => element.toString("latin1")))
-    for (const { path, value } of existing.cells(column)) {
-      if (removed.has(Buffer.from(value as Uint8Array).toString("latin1"))) row.remove(column.id, path)
+    for (const element of unpackCollection(bytes)) {
+      for (const { path } of existing.takeEqual(column, element)) row.remove(column.id, path)
     }
   } }
 }
