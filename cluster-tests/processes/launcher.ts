@@ -16,6 +16,8 @@ export interface Launched {
   readonly process: ChildProcess
   /** The nodes' process ids, node1 first; null where the node could not be started. */
   readonly pids: readonly (number | null)[]
+  /** What --json printed. */
+  readonly report: object
   readonly exit: Promise<number | string | null>
   /** What it complained about so far. */
   errors(): string
@@ -39,8 +41,8 @@ export async function launch(how: "npm start" | "belvedere start", data: string,
     new Promise<string>((done) => child.stdout.once("data", (text: Buffer) => done(text.toString()))),
     exit.then((code) => Promise.reject(new Error(`${how} ended (${code}):\n${errors}`))),
   ])
-  const { nodes } = JSON.parse(ready) as { nodes: { pid: number | null }[] }
-  return { process: child, pids: nodes.map(({ pid }) => pid), exit, errors: () => errors }
+  const report = JSON.parse(ready) as { nodes: { pid: number | null }[] }
+  return { process: child, pids: report.nodes.map(({ pid }) => pid), report, exit, errors: () => errors }
 }
 
 /** Runs `belvedere` with the words, as another terminal does. */

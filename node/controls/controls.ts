@@ -10,7 +10,7 @@ import { REPLICATION_CONTROLS } from "./replication-controls.ts"
 import { RESTORE_CONTROLS } from "./restore-controls.ts"
 import { SECURITY_CONTROLS } from "./security-controls.ts"
 
-const CONTROLS: Controls = {
+export const CONTROLS: Controls = {
   ...BACKUP_CONTROLS, ...COMPACTION_CONTROLS, ...DIAGNOSTIC_CONTROLS, ...REPLICATION_CONTROLS, ...RESTORE_CONTROLS, ...SECURITY_CONTROLS,
   ...RECOVERY_CONTROLS,
 }
