@@ -55,6 +55,12 @@ export class Memtable {
     this.rows = new RowVector(this.arena, table.compareClustering)
   }
 
+  /** ALTER TYPE can add a field to the terms of an index, and later entries may differ in that field alone. */
+  setTable(table: TableSchema): void {
+    this.table = table
+    this.rows.compare = table.compareClustering
+  }
+
   get totalBytes(): number {
     return this.arena.totalBytes + this.index.totalBytes
   }

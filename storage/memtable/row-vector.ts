@@ -16,7 +16,8 @@ const NO_RUN = new Int32Array(0)
 
 export class RowVector {
   readonly #arena: SlabArena
-  readonly #compare: TableSchema["compareClustering"]
+  /** May be replaced by a comparator that agrees with it on the rows already stored. */
+  compare: TableSchema["compareClustering"]
   /** Set by `runFrom` and `runBefore`. */
   run: Int32Array = NO_RUN
   runAt = 0
@@ -29,7 +30,7 @@ export class RowVector {
 
   constructor(arena: SlabArena, compare: TableSchema["compareClustering"]) {
     this.#arena = arena
-    this.#compare = compare
+    this.compare = compare
   }
 
   /** The place of the row with this clustering, or where it would go; sets `found`. */
@@ -340,7 +341,7 @@ export class RowVector {
     const at = byteOf(row) + ROW.byte
     // The row format's clustering: u24 size at 5, bytes at 8; read here by hand, in the innermost loop of every search.
     const size = ((bytes[at + 5] as number) << 16) | ((bytes[at + 6] as number) << 8) | (bytes[at + 7] as number)
-    return this.#compare(bytes, at + 8, at + 8 + size, clustering, from, to)
+    return this.compare(bytes, at + 8, at + 8 + size, clustering, from, to)
   }
 
   #ints(address: number): Int32Array {

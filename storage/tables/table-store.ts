@@ -89,8 +89,8 @@ export class TableStore {
     // Cells of a dropped column vanish from the entries.
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
     this.schema = schema
-    this.active.table = schema
-    if (this.withheld.memtable !== null) this.withheld.memtable.table = schema
+    this.active.setTable(schema)
+    this.withheld.memtable?.setTable(schema)
   }
 
   /** Freezes the active memtable, puts a new one in its place, and returns the old one, which is in `flushing` now. */
