@@ -2,7 +2,8 @@
 // from its seed (simulation/shrunken-sizes.ts), so that a few rows cross every boundary that takes thousands in
 // production.
 //
-// They are not settings. Limits that a client can observe, and sizes that are part of a format, do not belong here.
+// They are not settings, and sizes that are part of a format do not belong here. Only rowsPerShare and
+// selectCommandRows can be observed: beside concurrent writes, a larger read of a partition is not one point in time.
 
 export const DEFAULT_SIZES = {
   /**

@@ -21,3 +21,11 @@ export function drawSizes(seed: number | string, mode: SizesMode = "small"): Int
   }
   return sizes
 }
+
+/**
+ * Restores the two sizes that bound isolation: a read of a partition that exceeds either is not one point in time.
+ * Workloads may rely on reading a small partition atomically, as applications do in production.
+ */
+export function withProductionIsolation(sizes: InternalSizes): InternalSizes {
+  return { ...sizes, rowsPerShare: DEFAULT_SIZES.rowsPerShare, selectCommandRows: DEFAULT_SIZES.selectCommandRows }
+}

@@ -1,6 +1,7 @@
 // A scenario on the simulator. The same scenario and seed give the same run, event for event.
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment } from "../environment.ts"
+import { drawSizes, withProductionIsolation } from "../shrunken-sizes.ts"
 import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
 import type { Testbed } from "../testbeds/testbed.ts"
 import type { Scenario } from "./parse-scenario.ts"
@@ -20,6 +21,7 @@ export async function simulate(scenario: Scenario, seed: number): Promise<Simula
   const makers = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
   const bed: SimulatedTestbed & Testbed = new SimulatedTestbed(environment.clusterOptions({
+    sizes: withProductionIsolation(drawSizes(seed, environment.knobs.sizes)),
     metadataLagMs: 20, owedPerEvent: 1, warned: (node, line) => run.history.note(`node${node}`, line),
   }))
   const { cluster } = bed
