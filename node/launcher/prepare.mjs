@@ -3,19 +3,31 @@
 import { spawnSync } from "node:child_process"
 import { chmodSync, cpSync, existsSync, lstatSync, realpathSync, unlinkSync } from "node:fs"
 import { basename, join, relative } from "node:path"
-import { packageRoot } from "./private-node.mjs"
+import { NOT_GLOBAL, packageRoot, toolchainPackages } from "./private-node.mjs"
 
 const root = packageRoot()
-const { INIT_CWD, npm_command, npm_config_global, npm_config_user_agent } = process.env
+const { INIT_CWD, npm_command, npm_config_global, npm_config_location, npm_config_user_agent } = process.env
 const isRunInCheckout = INIT_CWD !== undefined && !relative(root, INIT_CWD).startsWith("..")
-const isForOtherProjects = npm_config_global === "true" || npm_command === "link"
+const isGlobal = npm_config_global === "true" || npm_config_location === "global"
+const isForOtherProjects = isGlobal || npm_command === "link"
 
 // `npm ci` in a checkout needs no build, and `npm pack` has just made one.
-if (!isRunInCheckout || isForOtherProjects || npm_config_user_agent?.startsWith("npm/") !== true) {
-  if (!existsSync(join(root, "node_modules/typescript"))) npm("ci", "--include=dev", "--ignore-scripts")
-  npm("run", "build", "--ignore-scripts=false")
+const needsBuild = !isRunInCheckout || isForOtherProjects || npm_config_user_agent?.startsWith("npm/") !== true
+
+if (needsBuild && !existsSync(join(root, "node_modules/typescript"))) npm("ci", "--include=dev", "--ignore-scripts")
+restoreNodeCommand()
+if (needsBuild) npm("run", "build", "--ignore-scripts=false")
+if (isGlobal && !isRunInCheckout && basename(root).startsWith("git-clone")) repairGlobalDirectory()
+
+/**
+ * The project's scripts find Node.js 24 as node_modules/.bin/node. npm 10 deletes that link when it discards the builds
+ * for other platforms, because their command has the same name.
+ */
+function restoreNodeCommand() {
+  const installed = Object.keys(toolchainPackages()).find((name) => existsSync(join(root, "node_modules", name)))
+  if (installed === undefined || existsSync(join(root, "node_modules/.bin/node"))) return
+  npm("rebuild", installed, "--ignore-scripts", "--silent")
 }
-if (npm_config_global === "true" && !isRunInCheckout && basename(root).startsWith("git-clone")) repairGlobalDirectory()
 
 /**
  * For `npm install --global git+…`, npm first runs `npm install` in a temporary clone and passes --global on by mistake.
@@ -37,6 +49,6 @@ function repairGlobalDirectory() {
 /** @param {string[]} args */
 function npm(...args) {
   const shell = process.platform === "win32"
-  const { status } = spawnSync("npm", [...args, "--global=false"], { cwd: root, stdio: "inherit", shell })
+  const { status } = spawnSync("npm", [...args, ...NOT_GLOBAL], { cwd: root, stdio: "inherit", shell })
   if (status !== 0) process.exit(status ?? 1)
 }

@@ -14,6 +14,8 @@ const REQUIRED_MAJOR = 24
 const DOWNLOAD_TIMEOUT_MS = 10 * 60_000
 const IS_WINDOWS = process.platform === "win32"
 const EXECUTABLE = IS_WINDOWS ? "node.exe" : "node"
+/** A nested npm inherits the options of the outer one through the environment. Either of these makes it global. */
+export const NOT_GLOBAL = ["--global=false", "--location=user"]
 
 /** @returns {boolean} */
 export function isNodeTooOld() {
@@ -47,13 +49,17 @@ export function privateNode() {
   }
 }
 
+/** @returns {Record<string, string>} the version of the Node.js package of each platform, by package name */
+export function toolchainPackages() {
+  return JSON.parse(readFileSync(join(packageRoot(), "toolchain/package.json"), "utf8")).optionalDependencies
+}
+
 /** @returns {{ name: string, version: string }} */
 function pinnedPackage() {
-  const manifest = JSON.parse(readFileSync(join(packageRoot(), "toolchain/package.json"), "utf8"))
   const platform = `${IS_WINDOWS ? "win" : process.platform}-${process.arch}`
-  const pinned = Object.entries(manifest.optionalDependencies).find(([name]) => name.endsWith(`-${platform}`))
+  const pinned = Object.entries(toolchainPackages()).find(([name]) => name.endsWith(`-${platform}`))
   if (pinned === undefined) throw new Error(`npm has no build for ${platform}`)
-  return { name: pinned[0], version: String(pinned[1]) }
+  return { name: pinned[0], version: pinned[1] }
 }
 
 /**
@@ -68,7 +74,7 @@ function download(name, version, targets) {
   const { target, stage } = createStage(targets)
   try {
     process.stderr.write(`Downloading Node.js ${version} for Belvedere's own use into ${dirname(target)}\n`)
-    const flags = ["--global=false", "--ignore-scripts", "--no-bin-links", "--no-save", "--no-audit", "--no-fund"]
+    const flags = [...NOT_GLOBAL, "--ignore-scripts", "--no-bin-links", "--no-save", "--no-audit", "--no-fund"]
     // npm is a batch file on Windows and needs a shell there.
     const prefix = IS_WINDOWS ? `"${stage}"` : stage
     const args = ["install", "--prefix", prefix, "--prefer-offline", "--loglevel=error", ...flags, `${name}@${version}`]
