@@ -1,7 +1,7 @@
-// Lint as a test: what the linter cannot see.
+// Checks on the repository that the linter cannot make. imports.test.ts has those on the direction of imports.
 import { execFileSync } from "node:child_process"
 import { existsSync, readFileSync } from "node:fs"
-import { dirname, join, normalize } from "node:path"
+import { join } from "node:path"
 import { expect, test } from "vitest"
 
 const root = import.meta.dirname
@@ -9,82 +9,6 @@ const files = execFileSync("git", ["ls-files", "--cached", "--others", "--exclud
   .split("\n")
   .filter((file) => file !== "" && existsSync(join(root, file)))
 const sources = files.filter((file) => file.endsWith(".ts"))
-
-/** Folders from top to bottom; a folder may import itself and what its entry lists. */
-const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  "cluster-tests": ["simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "bench"],
-  bench: ["simulation", "node", "coordinator", "cql", "storage", "data", "runtime", "cluster-tests"],
-  simulation: ["node", "coordinator", "cql", "storage", "data", "runtime"],
-  node: ["coordinator", "cql", "storage", "data", "runtime"],
-  coordinator: ["cql", "data", "runtime"],
-  storage: ["data", "runtime"],
-  // The native protocol serves connections of the ByteListener port.
-  cql: ["data", "runtime/pure.ts", "runtime/bugs.ts", "runtime/byte-listener.ts"],
-  data: ["runtime/pure.ts"],
-  runtime: [],
-}
-/** The coordinator and the storage see the ports of runtime, not their implementations. */
-const PORTS_ONLY = new Set(["coordinator", "storage", "cql", "data"])
-
-/** The rooms of a folder from top to bottom, in reading order: a room imports itself and those below it. */
-const ROOMS: Readonly<Record<string, readonly string[]>> = {
-  storage: [
-    "open-store.ts", "store.ts", "store-operations.ts", "snapshot-rows.ts", "apply", "read", "tables", "vectors", "jobs", "compaction", "memtable", "sstable",
-    "log", "merge", "directory",
-  ],
-  coordinator: [
-    "statements", "guardrails", "moves", "repair", "view-jobs", "node-coordinator.ts", "batchlog", "paxos", "views", "groups", "indexes", "replica.ts", "reads", "counters", "hints", "writes", "requests",
-    "cluster",
-  ],
-}
-
-function importsOf(file: string): string[] {
-  const text = readFileSync(join(root, file), "utf8")
-  return [...text.matchAll(/(?:^|\n)\s*(?:import|export)\b[^"'\n]*?(?:from\s*)?["'](\.[^"']+)["']/g)].map((match) => normalize(join(dirname(file), match[1] as string)))
-}
-
-test("imports point down the list of folders", () => {
-  const wrong: string[] = []
-  for (const file of sources) {
-    const folder = file.split("/")[0] as string
-    const allowed = MAY_IMPORT[folder]
-    if (allowed === undefined || file.endsWith(".test.ts") || file.endsWith(".bench.ts")) continue
-    for (const target of importsOf(file)) {
-      const fits = target.startsWith(folder + "/") || allowed.some((entry) => target === entry || target.startsWith(entry + "/"))
-      // What only tests import may know the simulated ports.
-      const isForTests = /\/testing(-[a-z]+)?\.ts$/.test(file) && target.startsWith("runtime/simulated/")
-      const implementation = PORTS_ONLY.has(folder) && /^runtime\/(real|simulated)\//.test(target) && !isForTests
-      if (!fits || implementation) wrong.push(`${file} imports ${target}`)
-    }
-  }
-  expect(wrong).toEqual([])
-})
-
-test("inside a folder imports point down the list of its rooms", () => {
-  const wrong: string[] = []
-  for (const file of sources.filter((name) => !/\.(test|bench)\.ts$|\/testing(-[a-z]+)?\.ts$/.test(name))) {
-    const [folder, room] = file.split("/") as [string, string | undefined]
-    const rooms = ROOMS[folder]
-    if (rooms === undefined || room === undefined) continue
-    const level = rooms.indexOf(room)
-    if (level === -1) wrong.push(`${file} is in no room`)
-    for (const target of importsOf(file)) {
-      const [targetFolder, targetRoom] = target.split("/") as [string, string]
-      if (targetFolder === folder && rooms.indexOf(targetRoom) < level) wrong.push(`${file} imports ${target}`)
-    }
-  }
-  expect(wrong).toEqual([])
-})
-
-test("at most two levels of folders", () => {
-  const deep = sources.filter((file) => file.split("/").length > 3)
-  expect(deep).toEqual([])
-})
-
-test("every source file is of a known folder or at the top", () => {
-  const unknown = sources.filter((file) => file.includes("/") && MAY_IMPORT[file.split("/")[0] as string] === undefined)
-  expect(unknown).toEqual([])
-})
 
 test("no default exports, no barrels, no unfinished marks", () => {
   const wrong: string[] = []

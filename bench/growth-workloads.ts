@@ -1,8 +1,8 @@
 // The rows of the growth table (growth.ts). In each, input and result are proportional to N, so the work should be too.
 import assert from "node:assert/strict"
 import { IndexSweeper } from "../coordinator/indexes/index-sweeper.ts"
-import type { SimulatedCluster } from "../simulation/cluster.ts"
-import type { ClientResult, SimulatedClient } from "../simulation/simulated-client.ts"
+import type { SimulatedCluster } from "../simulation/cluster/cluster.ts"
+import type { ClientResult, SimulatedClient } from "../simulation/cluster/simulated-client.ts"
 import { int32 } from "./cql-connection.ts"
 
 /** One simulated node with the empty keyspace `ks`. */

@@ -7,7 +7,7 @@
 // Each measurement uses a new simulated node in this process, so it counts no sockets, disks or waiting.
 import { parseArgs } from "node:util"
 import { JOBS } from "../cluster-tests/simulated/members.ts"
-import { SimulatedCluster } from "../simulation/cluster.ts"
+import { SimulatedCluster } from "../simulation/cluster/cluster.ts"
 import { GROWTH_WORKLOADS, type GrowthNode, type GrowthWorkload } from "./growth-workloads.ts"
 import { printTable } from "./report.ts"
 

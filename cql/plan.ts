@@ -8,7 +8,7 @@ import type { Schema, SchemaDescriptor, TableSchema } from "../data/schema.ts"
 import type { ViewScope } from "../data/view-scope.ts"
 import type { ViewJobStatement } from "./language/ast-dml.ts"
 import type { RoleStatement } from "./language/ast-roles.ts"
-import type { Needs, SchemaNeed } from "./roles/need.ts"
+import type { Needs, SchemaNeed } from "./permissions/need.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
 import type { BatchType, BoundValues, QueryOptions, SchemaEvent } from "./request.ts"
 

@@ -2,7 +2,7 @@
 // `coordinator/statements/execute.ts`.
 import type { ByteWriter } from "../data/bytes.ts"
 import type { Consistency, RequestError } from "./errors.ts"
-import type { KnownRole } from "./roles/known-roles.ts"
+import type { KnownRole } from "./permissions/known-roles.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
 
 /**

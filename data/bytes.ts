@@ -189,3 +189,7 @@ export function copyOf(source: Uint8Array, from: number, to: number): Buffer {
   else for (let index = from; index < to; index++) copy[index - from] = source[index] as number
   return copy
 }
+
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}

@@ -1,5 +1,5 @@
 // The sizes of a node's internal pages, chunks and batches. No answer may depend on them: the simulator shrinks them
-// from its seed (simulation/shrunken-sizes.ts), so that a few rows cross every boundary that takes thousands in
+// from its seed (simulation/cluster/shrunken-sizes.ts), so that a few rows cross every boundary that takes thousands in
 // production.
 //
 // They are not settings, and sizes that are part of a format do not belong here. Only rowsPerShare and

@@ -49,7 +49,7 @@ export interface ReadCommand {
   readonly nearest?: Nearest | undefined
   /** For replicas: they answer with the names of their nearest rows, not with rows. */
   readonly namesOf?: Nearest | undefined
-  /** Not the rows of the one slice are wanted but their figures, in spans of this level (coordinator/groups/figure-messages.ts). */
+  /** Not the rows of the one slice are wanted but their figures, in spans of this level (coordinator/views/aggregates/figure-messages.ts). */
   readonly figures?: number | undefined
   /**
    * Read one page only: each replica stops after examining about this many bytes, and the sink's `cut` is told where.

@@ -6,7 +6,7 @@ export type Permission = "CREATE" | "ALTER" | "DROP" | "SELECT" | "MODIFY" | "AU
 /** In the order in which Cassandra lists them. */
 export const PERMISSIONS: readonly Permission[] = ["CREATE", "ALTER", "DROP", "SELECT", "MODIFY", "AUTHORIZE", "DESCRIBE", "EXECUTE", "UNMASK", "SELECT_MASKED"]
 
-/** On one resource, by its name: `data/ks/t`, `roles/r`, ... (cql/roles/resources.ts). */
+/** On one resource, by its name: `data/ks/t`, `roles/r`, ... (cql/permissions/resources.ts). */
 export interface Grant {
   readonly resource: string
   /** Never empty; in the order of PERMISSIONS. */

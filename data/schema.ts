@@ -130,11 +130,11 @@ export interface ViewDescriptor {
   readonly join?: ViewJoin
   /** Of the hidden view that holds the right side of a join: the view with the join. Operators see it, clients do not. */
   readonly partOf?: TableId
-  /** Of a hidden copy of the view `partOf`, while that view is rebuilt (cql/views/view-copies.ts). */
+  /** Of a hidden copy of the view `partOf`, while that view is rebuilt (cql/schema/view-copies.ts). */
   readonly copy?: ViewCopy
   /**
    * 2: its rows depend on IS NOT NULL being applied outside the key, or on groups and joins comparing by value. Absent:
-   * neither makes a difference to this view, or it still follows the earlier rules (cql/views/view-rules.ts).
+   * neither makes a difference to this view, or it still follows the earlier rules (cql/schema/view-rules.ts).
    */
   readonly rules?: 2
   /** Only the values count towards the limit of its clustering. Absent: so do four bytes for each column. */

@@ -13,7 +13,7 @@ async function run() {
   // The compiled form of every module is kept on disk: the second start loads in half the time.
   module.enableCompileCache()
   const bundle = await findBundle()
-  if (bundle === null) return (await import("./main.ts")).main(process.argv)
+  if (bundle === null) return (await import("../cli/main.ts")).main(process.argv)
   const scripts = new (await import("../runtime/real/run-script.ts")).Scripts()
   process.once("exit", () => scripts.keep("ended"))
   await scripts.run(join(bundle, process.argv[2] === "node" ? "whole.cjs" : "main.cjs")).main(process.argv)
@@ -25,6 +25,6 @@ async function findBundle() {
   if (!["start", "node", "nodetool"].includes(process.argv[2]) || process.env.BELVEDERE_BUNDLE === "off") return null
   const beside = (path) => join(import.meta.dirname, path)
   if (process.getBuiltinModule("node:fs").existsSync(beside("../bundle/main.cjs"))) return beside("../bundle")
-  const { cachedBundle } = await import("./bundle/cached-bundle.ts")
-  return cachedBundle([beside("main.ts"), beside("node-process.ts")], beside("../node_modules/.cache/belvedere-bundle"))
+  const { cachedBundle } = await import("../cli/packaging/cached-bundle.ts")
+  return cachedBundle([beside("../cli/main.ts"), beside("process/node-process.ts")], beside("../node_modules/.cache/belvedere-bundle"))
 }

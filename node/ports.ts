@@ -1,4 +1,4 @@
-// What a cluster node gets from the world: real in cluster-node.ts, simulated in simulation/simulated-node.ts.
+// What a cluster node gets from the world: real in cluster-node.ts, simulated in simulation/cluster/simulated-node.ts.
 // Nothing else of node/ that a node is wired from knows the time, a socket, a file or chance by another way.
 import type { ByteListener } from "../runtime/byte-listener.ts"
 import type { Clock } from "../runtime/clock.ts"
@@ -11,7 +11,7 @@ import type { LocalStore } from "../data/local-store.ts"
 import type { StoreParts } from "../storage/open-store.ts"
 import type { Store } from "../storage/store.ts"
 import type { ReplyFaultsParts } from "./faults/reply-faults.ts"
-import type { Identity } from "./members/identity.ts"
+import type { Identity } from "./support/identity.ts"
 import type { AuditLog } from "./security/audit-log.ts"
 import type { NodeActivity } from "./system-tables/system-source.ts"
 

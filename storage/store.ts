@@ -10,7 +10,7 @@
 import { ofSharedState } from "../runtime/bugs.ts"
 import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type Maybe } from "../runtime/pure.ts"
-import { readUint32 } from "../data/bytes.ts"
+import { asBuffer, readUint32 } from "../data/bytes.ts"
 import type {
   ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, NearestRows, RowCursor, RowSink, RunningCompaction, SegmentHold, TableStats,
 } from "../data/local-store.ts"
@@ -37,7 +37,7 @@ import { ScrubbedRows } from "./apply/scrubbed-rows.ts"
 import { applyMutation, checkMutation } from "./apply/mutation-apply.ts"
 import { EVERY_ROW } from "./merge/partition-merge.ts"
 import { ReadFailures } from "./tables/read-failures.ts"
-import { ReadRun, asBuffer } from "./read/read-run.ts"
+import { ReadRun } from "./read/read-run.ts"
 import { type Read, StoreCursor } from "./read/store-cursor.ts"
 import { StoreOperations } from "./store-operations.ts"
 import type { StoreState } from "./tables/store-state.ts"

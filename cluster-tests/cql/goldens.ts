@@ -1,6 +1,6 @@
 // What the two test files of golden statements share.
 import { expect, test } from "vitest"
-import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { goldenFiles, writeGoldenFile } from "./golden-file.ts"
 import { outputOf, runGoldenFile } from "./golden-run.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"

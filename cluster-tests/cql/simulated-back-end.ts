@@ -8,8 +8,8 @@ import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import { SLOW_DISK } from "../../simulation/environment.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { SLOW_DISK } from "../../simulation/cluster/environment.ts"
 import type { AnswerText } from "../../simulation/client/answer-text.ts"
 import { CqlClient, type Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd, FaultCommands } from "./golden-run.ts"
@@ -26,7 +26,7 @@ export interface SimulatedBackEndOptions {
   readonly flushAfterWrites: boolean
   /** materialized_view_extensions_enabled; absent: no. */
   readonly hasViewExtensions?: boolean
-  /** Of internal pages, chunks and batches; unset: as in production. See simulation/shrunken-sizes.ts. */
+  /** Of internal pages, chunks and batches; unset: as in production. See simulation/cluster/shrunken-sizes.ts. */
   readonly sizes?: InternalSizes
   /** Reads of SSTables take the path for a slow disk. */
   readonly slowDisk?: boolean

@@ -7,7 +7,7 @@ import { CONSISTENCY, ReadTimeoutError } from "../../cql/errors.ts"
 import { Memtable } from "../../storage/memtable/memtable.ts"
 import { ReadExchange } from "../../coordinator/reads/read-exchange.ts"
 import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
-import { wholeTable } from "../../simulation/cluster.ts"
+import { wholeTable } from "../../simulation/cluster/cluster.ts"
 import { answerText } from "../../simulation/client/answer-text.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 

@@ -3,13 +3,13 @@
 // 1. clients of every workload do their steps, without a pause and on any node;
 // 2. faults come and go meanwhile (faults.ts);
 // 3. the clients go on for a while without faults, and end;
-// 4. every workload is judged (simulation/checkers/convergence.ts).
+// 4. every workload is judged (simulation/scenario/convergence.ts).
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Random } from "../../runtime/random.ts"
 import type { TestCluster } from "../processes/cluster.ts"
 import { type FaultKind, makeFault } from "./faults.ts"
-import { RoamingSession } from "../../simulation/client/session.ts"
-import { checkConvergence } from "../../simulation/checkers/convergence.ts"
+import { RoamingSession } from "../../simulation/scenario/session.ts"
+import { checkConvergence } from "../../simulation/scenario/convergence.ts"
 import { ProcessTestbed } from "../../simulation/testbeds/process-testbed.ts"
 import type { Workload } from "../../simulation/workloads/workload.ts"
 

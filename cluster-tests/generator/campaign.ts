@@ -1,7 +1,7 @@
 // Worlds one after the other, each on a cluster of its own, until enough has been asked. What is refused is counted by
 // kind, since a production that is always refused tests nothing; what is wrong is cut down to the few steps that show it.
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 import { Wrong } from "./answers.ts"
 import { EVERYTHING, type Profile } from "./choices.ts"

@@ -1,6 +1,6 @@
 // What stands behind IF: every operator on every kind of column, its elements and its fields.
 import type { CqlType } from "../../data/cql-type.ts"
-import { referencesDuration } from "../../cql/schema/types.ts"
+import { referencesDuration } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
 import { type Column, isCollection, nameOf } from "./model.ts"

@@ -1,14 +1,14 @@
 // Expressions of a type, or of any: in a SELECT clause, where columns are, and as terms, where a statement takes a value.
 import type { CqlType } from "../../data/cql-type.ts"
 import { NATIVE_TYPE_NAMES, nativeType, typeName } from "../../data/types/type-name.ts"
-import { numericName } from "../../cql/functions/numbers.ts"
+import { numericName } from "../../cql/values/numbers.ts"
 import { findOperation } from "../../cql/functions/operations.ts"
 import type { Choices } from "./choices.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
 import { type Column, type Model, type Table, columnsOf, hasDecimals, isMultiCellCollection, isSameType, nameOf, valueColumns } from "./model.ts"
 import { RandomValues } from "./random-values.ts"
 import { type Signature, castsOf, signaturesFor } from "./signatures.ts"
-import { jsonText } from "../../cql/functions/value-text.ts"
+import { jsonText } from "../../cql/values/value-text.ts"
 
 export interface Expression {
   readonly fragment: Fragment

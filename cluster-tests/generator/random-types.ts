@@ -2,7 +2,7 @@
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import type { TypeDescriptor } from "../../data/schema.ts"
 import { NATIVE_TYPE_NAMES, nativeType } from "../../data/types/type-name.ts"
-import { freeze, referencesDuration, userType } from "../../cql/schema/types.ts"
+import { freeze, referencesDuration, userType } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
 
 const MAX_DEPTH = 2

@@ -1,6 +1,6 @@
 // Views with query_rewrite = true, and SELECTs on their tables that they can answer, or nearly can.
-import { numericName } from "../../cql/functions/numbers.ts"
-import { referencesDuration } from "../../cql/schema/types.ts"
+import { numericName } from "../../cql/values/numbers.ts"
+import { referencesDuration } from "../../cql/values/types.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"

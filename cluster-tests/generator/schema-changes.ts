@@ -2,7 +2,7 @@
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { TypeDescriptor } from "../../data/schema.ts"
 import { nativeType, quoteIdentifier, typeName } from "../../data/types/type-name.ts"
-import { freeze, referencesDuration, referencesUserType, replaceUserType } from "../../cql/schema/types.ts"
+import { freeze, referencesDuration, referencesUserType, replaceUserType } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
 import { type Column, type Index, KEYSPACE, type Model, type Table, columnsOf, isCollection, keyColumns, nameOf, newColumn, valueColumns } from "./model.ts"
 import { RandomTypes } from "./random-types.ts"

@@ -2,7 +2,7 @@
 import { isMultiCell } from "../../data/cql-type.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import { nativeType } from "../../data/types/type-name.ts"
-import { referencesDuration } from "../../cql/schema/types.ts"
+import { referencesDuration } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, type Value, cql, join } from "./fragment.ts"

@@ -1,7 +1,7 @@
 // INSERT, INSERT JSON, UPDATE, DELETE and BATCH for the tables of the model.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
-import { jsonName, jsonText } from "../../cql/functions/value-text.ts"
+import { jsonName, jsonText } from "../../cql/values/value-text.ts"
 import type { Choices } from "./choices.ts"
 import { Conditions } from "./conditions.ts"
 import { Expressions } from "./expressions.ts"

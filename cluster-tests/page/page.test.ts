@@ -5,7 +5,7 @@ import { join, resolve } from "node:path"
 import { Client } from "cassandra-driver"
 import { type Browser, type Page, chromium } from "playwright-core"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest"
-import { ask } from "../../node/local/cluster-command.ts"
+import { ask } from "../../cli/local/cluster-command.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { type Launched, launch, temporaryDirectory } from "../processes/launcher.ts"
 

@@ -38,7 +38,7 @@ export const OPERATOR_BUGS: readonly (PlantedBug & { readonly symptom: RegExp })
     name: "old-copy-checked-once", symptom: LOST, file: "node/members/peer-checks.ts",
     right: "const verdict = this.#options.judge.judge(hello)",
     wrong: 'const found = this.#options.judge.judge(hello), verdict = found?.why === "old" ? null : found',
-    more: [{ file: "node/stale-data.ts", right: "void this.#askMissing()", wrong: "" }],
+    more: [{ file: "node/wiring/stale-data.ts", right: "void this.#askMissing()", wrong: "" }],
   },
   {
     name: "counter-led-by-former-owner", symptom: /is lost.*ks\.counters/,

@@ -61,38 +61,38 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
   },
   // 9. Pending updates expire.
   {
-    name: "pending-updates-expire", file: "coordinator/views/outbox.ts",
+    name: "pending-updates-expire", file: "coordinator/views/outbox/outbox.ts",
     right: "versions[index])) queue.wait(obligation)",
     wrong: "versions[index])) this.#discharge(obligation)",
-    test: ["coordinator/views/outbox.test.ts"],
+    test: ["coordinator/views/outbox/outbox.test.ts"],
   },
   // 10. Updates are dropped under overload.
   {
-    name: "dropped-under-overload", file: "coordinator/views/outbox.ts",
+    name: "dropped-under-overload", file: "coordinator/views/outbox/outbox.ts",
     right: "this.#overflow.pass(position.segment)",
     wrong: "return",
-    test: ["coordinator/views/overflow.test.ts"],
+    test: ["coordinator/views/outbox/overflow.test.ts"],
   },
   // 11. Updates go astray while nodes disagree on the ring.
   {
-    name: "ring-disagreement", file: "coordinator/views/delivery.ts",
+    name: "ring-disagreement", file: "coordinator/views/outbox/delivery.ts",
     right: "epoch === snapshot.epoch ? () => true",
     wrong: "true ? () => true",
-    test: ["coordinator/views/delivery.test.ts", "older ownership"],
+    test: ["coordinator/views/outbox/delivery.test.ts", "older ownership"],
   },
   // 12. New replicas miss updates when the replication factor changes.
   {
-    name: "new-replicas-untold", file: "coordinator/views/outbox.ts",
+    name: "new-replicas-untold", file: "coordinator/views/outbox/outbox.ts",
     right: "if (obligation.owners.includes(owner)) continue",
     wrong: "continue",
-    test: ["coordinator/views/outbox.test.ts"],
+    test: ["coordinator/views/outbox/outbox.test.ts"],
   },
   // 13. A flood through the write path, as of a repair, exhausts memory.
   {
-    name: "unbounded-backlog", file: "coordinator/views/outbox.ts",
+    name: "unbounded-backlog", file: "coordinator/views/outbox/outbox.ts",
     right: "this.#load >= this.#maxOpen &&",
     wrong: "false &&",
-    test: ["coordinator/views/overflow.test.ts"],
+    test: ["coordinator/views/outbox/overflow.test.ts"],
   },
   // 14. Repair between view replicas spreads ghosts.
   {
@@ -110,31 +110,31 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
   },
   // 16. The read before a write sees the incoming row already.
   {
-    name: "read-sees-own-write", file: "coordinator/views/derive.ts",
+    name: "read-sees-own-write", file: "coordinator/views/entries/derive.ts",
     right: "keysToNotify(base, view, existing,",
     wrong: "keysToNotify(base, view, merged,",
-    test: ["coordinator/views/derive.test.ts"],
+    test: ["coordinator/views/entries/derive.test.ts"],
   },
   // 17. The build misses rows that were written before the view was known.
   {
-    name: "build-misses-rows", file: "coordinator/views/build-agreement.ts",
+    name: "build-misses-rows", file: "coordinator/views/backfill/build-agreement.ts",
     right: "return answer.digest.equals(",
     wrong: "return true || answer.digest.equals(",
     test: ["cluster-tests/simulated/view-losses.test.ts", "only some replicas"],
   },
   // 18. An update meets a replica that does not know the schema yet.
   {
-    name: "schema-race", file: "coordinator/views/delivery.ts",
+    name: "schema-race", file: "coordinator/views/outbox/delivery.ts",
     right: "({ epoch }) => epoch, METADATA",
     wrong: "() => 0, METADATA",
-    test: ["coordinator/views/delivery.test.ts", "catch"],
+    test: ["coordinator/views/outbox/delivery.test.ts", "catch"],
   },
   // 19. A tombstone is collected before the view has heard of it.
   {
-    name: "purge-resurrects", file: "coordinator/views/outbox.ts",
+    name: "purge-resurrects", file: "coordinator/views/outbox/outbox.ts",
     right: "if (baseOf(bytes) === base) tokens.push",
     wrong: "if (false) tokens.push",
-    test: ["coordinator/views/outbox.test.ts"],
+    test: ["coordinator/views/outbox/outbox.test.ts"],
   },
   // 20. A prune deletes a row that a write has just made right.
   {
@@ -145,7 +145,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
   },
   // 21. An oversized view key is accepted.
   {
-    name: "oversized-key", file: "coordinator/views/key-limits.ts",
+    name: "oversized-key", file: "coordinator/views/entries/key-limits.ts",
     right: "if (excess !== null) throw",
     wrong: "if (false) throw",
     test: ["cluster-tests/simulated/view-keys.test.ts"],

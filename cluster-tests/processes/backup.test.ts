@@ -2,9 +2,9 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs"
 import type { Client } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
-import { restoreBackup } from "../../node/backup/restore-backup.ts"
-import { takeBackup } from "../../node/backup/take-backup.ts"
-import { askNode } from "../../node/nodetool/ask.ts"
+import { restoreBackup } from "../../cli/backup/restore-backup.ts"
+import { takeBackup } from "../../cli/backup/take-backup.ts"
+import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS, startCluster } from "./cluster.ts"
 import { belvedere, temporaryDirectory } from "./launcher.ts"
 

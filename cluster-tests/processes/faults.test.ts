@@ -1,7 +1,7 @@
 // `belvedere fault` from another terminal, on a cluster that users start: what clients see of each fault, and that `heal` ends it.
 import { Client, errors, policies, types } from "cassandra-driver"
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest"
-import { ask } from "../../node/local/cluster-command.ts"
+import { ask } from "../../cli/local/cluster-command.ts"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { type Launched, belvedere, launch, temporaryDirectory } from "./launcher.ts"

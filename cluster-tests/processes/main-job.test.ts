@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { createAtlas, createViews, loadCities, readCities } from "../../node/local/atlas.ts"
+import { createAtlas, createViews, loadCities, readCities } from "../../cli/local/atlas.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 import { type ViewShape, checkViews, readAll } from "./view-check.ts"
 

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 import type { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test, vi } from "vitest"
-import { runNodetool } from "../../node/nodetool/nodetool.ts"
+import { runNodetool } from "../../cli/nodetool/nodetool.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
 
 const LAUNCHER = resolve(import.meta.dirname, "../../node/launch.mjs")

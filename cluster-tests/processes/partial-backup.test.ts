@@ -2,9 +2,9 @@
 import { existsSync, writeFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
-import { readManifest } from "../../node/backup/backup-manifest.ts"
-import type { BackupRange } from "../../node/backup/backup-ring.ts"
-import { askNode } from "../../node/nodetool/ask.ts"
+import { readManifest } from "../../node/admin/backup-manifest.ts"
+import type { BackupRange } from "../../node/admin/backup-ring.ts"
+import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "./cluster.ts"
 import { belvedere, temporaryDirectory } from "./launcher.ts"
 

@@ -1,7 +1,7 @@
 // `belvedere cluster start` on a node whose data directory the cluster refuses.
 import { expect, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
-import { askNode } from "../../node/nodetool/ask.ts"
+import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 

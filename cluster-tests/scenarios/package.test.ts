@@ -38,7 +38,7 @@ afterAll(async () => {
 })
 
 test("the tarball holds the program and nothing that only tests use", () => {
-  expect(packedFiles).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/node/launch.mjs", "dist/node/main.js", "dist/runtime/real/job-worker.js"]))
+  expect(packedFiles).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/node/launch.mjs", "dist/cli/main.js", "dist/runtime/real/job-worker.js"]))
   expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|(?<!\.d)\.ts$|^node_modules/.test(file) && !file.startsWith("examples/"))).toEqual([])
 })
 

@@ -1,10 +1,10 @@
 // What a node that is away costs the others, and how it catches up.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { DirtyRanges } from "../../coordinator/views/dirty-ranges.ts"
-import { writeStateFile } from "../../node/state-file.ts"
+import { DirtyRanges } from "../../coordinator/views/outbox/dirty-ranges.ts"
+import { writeStateFile } from "../../node/support/state-file.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, createTables, firstRows, operate, rowsOf, run, startMembers } from "./members.ts"
 
 const SEGMENT_BYTES = 16 << 10

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest"
 import { BatchSink } from "../../coordinator/batchlog/batch-rows.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, run } from "./members.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 

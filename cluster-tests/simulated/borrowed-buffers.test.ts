@@ -1,8 +1,8 @@
-// Requests that wait for a slow disk outlive their buffers, which simulation/borrowed-buffers.ts overwrites.
+// Requests that wait for a slow disk outlive their buffers, which simulation/cluster/borrowed-buffers.ts overwrites.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
-import { lending } from "../../simulation/borrowed-buffers.ts"
-import { SLOW_DISK } from "../../simulation/environment.ts"
+import { lending } from "../../simulation/cluster/borrowed-buffers.ts"
+import { SLOW_DISK } from "../../simulation/cluster/environment.ts"
 import { rowsOf, run, startMembers } from "./members.ts"
 
 test("a loan overwrites its copies, and not the originals", () => {

@@ -3,8 +3,8 @@
 import { expect, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { JOBS, operate, run } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, type ReadOptions, readChanges } from "../../node/cdc/change-reader.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings } from "../../node/settings/storage-settings.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 async function start(storage: Partial<StorageSettings> = {}, nodes = 1, seed = 1) {
   const configure = () => ({ storage: { ...DEFAULT_STORAGE_SETTINGS, ...storage } })

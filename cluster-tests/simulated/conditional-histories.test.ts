@@ -8,11 +8,11 @@
 import { expect } from "vitest"
 import { CONSISTENCY, CasWriteUnknownError, RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 import { type Operation, whyNotLinearizable } from "../../simulation/checkers/linearizability.ts"
 import { forSeeds } from "./seeds.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 const KEYS = [1, 2, 3]
 const RUN_MS = 8000

@@ -7,7 +7,7 @@ import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 async function start(seed: number, nodes: number, table: string): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({ seed, nodes, schema: { keyspaces: [], nextTableId: 1000 } })

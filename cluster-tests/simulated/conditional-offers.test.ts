@@ -12,7 +12,7 @@ import { tokenOf } from "../../data/token.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { CALM, SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
-import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const KEY = Buffer.from("k")
 const INSERT = "INSERT INTO ks.t (k, v) VALUES ('k', 1) IF NOT EXISTS"

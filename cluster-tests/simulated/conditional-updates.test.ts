@@ -8,10 +8,10 @@ import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { testSchema } from "../../coordinator/testing.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 import { forSeeds } from "./seeds.ts"
-import { boundValues } from "../../simulation/simulated-client.ts"
+import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 
 const RUN_MS = 8000
 const PATIENCE_MS = 6000

@@ -2,8 +2,8 @@
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest"
 import { nativeType } from "../../data/types/type-name.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 let ask: (text: string) => Promise<ClientResult>
 const nested = (around: string, depth: number, inner: string): string => (depth === 0 ? inner : around.replace("$", nested(around, depth - 1, inner)))

@@ -4,8 +4,8 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 import { forSeeds } from "./seeds.ts"
 
 const NODES = [1, 2, 3]

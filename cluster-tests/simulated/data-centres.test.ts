@@ -3,7 +3,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, firstRows, operate, rowsOf, run, untilMembers } from "./members.ts"
 
 const ROWS = 12

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
 import { PageRetries } from "../../coordinator/moves/page-retries.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
 

@@ -4,8 +4,8 @@ import { testSchema } from "../../coordinator/testing.ts"
 import { ERROR_CODE } from "../../cql/errors.ts"
 import { type RolesDescriptor, rolesOf } from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 let query: (text: string) => Promise<ClientResult>
 

@@ -6,9 +6,9 @@ import type { Buffer } from "../../runtime/pure.ts"
 import { testSchema } from "../../coordinator/testing.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 const SCHEMA = [
   "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",

@@ -1,7 +1,7 @@
 // For tests of restored disks and stale nodes: copies of simulated disks, and a cluster whose nodes may replace themselves.
 import { SupersededError } from "../../node/members/self-replacement.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
-import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, run } from "./members.ts"
 
 /** Paths with their contents; null for a directory. */

@@ -4,7 +4,7 @@
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const VIEWS: Readonly<Record<string, string>> = {

@@ -8,7 +8,7 @@ import { decodeDecimal } from "../../data/types/floats.ts"
 import { assert } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 type Query = (text: string, node?: number, consistency?: Consistency) => Promise<string[]>
 

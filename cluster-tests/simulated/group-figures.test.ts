@@ -1,7 +1,6 @@
 // Reads of views with aggregates: what they cost, and that they stay exact when replicas differ or entries change other than by writes.
 import { expect, test } from "vitest"
-import { liveRows } from "../../coordinator/groups/figure-messages.ts"
-import { mutationOf } from "../../coordinator/views/entry-scrub.ts"
+import { liveRows } from "../../coordinator/views/aggregates/figure-messages.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { Row } from "../../data/row.ts"
@@ -9,12 +8,13 @@ import { decodeRow } from "../../data/row-format.ts"
 import { tokenOf } from "../../data/token.ts"
 import type { FigureSizes } from "../../data/view-groups.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
-import type { ClientOptions } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
+import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
 import type { Store } from "../../storage/store.ts"
+import { mutationOf } from "../../coordinator/views/entries/entry-mutation.ts"
 
 const ROWS = 300
 const KEY = Buffer.from("a")

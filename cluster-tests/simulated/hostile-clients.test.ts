@@ -2,7 +2,7 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { TestConnection, authResponseFrame, optionsFrame, startupFrame } from "../../cql/protocol/client-side.ts"
-import { boundValues } from "../../simulation/simulated-client.ts"
+import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 import { securedNode } from "./secured-node.ts"
 
 test("a guesser does not learn the right password from a quick answer, and locks no other address out", async () => {

@@ -8,7 +8,7 @@ import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 /** All pages. */
 export async function everyPage(cluster: SimulatedCluster, node: number, text: string, consistency: Consistency, pageSize: number): Promise<string[]> {

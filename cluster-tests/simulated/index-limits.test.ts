@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 type Query = (text: string, values?: readonly Buffer[]) => Promise<string[]>
 

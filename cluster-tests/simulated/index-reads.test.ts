@@ -6,10 +6,10 @@ import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { built, everyPage, refuseScans, restartOne, sweep, writeToTwo } from "./index-cluster.ts"
 import { forSeeds } from "./seeds.ts"
-import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 
 const COLUMNS = "(k int, c int, s int STATIC, v int, w text, l set<int>, m map<int, int>, PRIMARY KEY (k, c))"
 const INDEXES = ["v", "w", "s", "c", "l", "entries(m)", "keys(m)"]

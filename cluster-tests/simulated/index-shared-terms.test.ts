@@ -1,7 +1,7 @@
 // Several cells of a row may make the same entry of an index. The end of one of them does not hide the others.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { built, everyPage, sweep, writeToTwo } from "./index-cluster.ts"
 
 const ROW = "WHERE k = 1 AND j = 1 AND c = 7"

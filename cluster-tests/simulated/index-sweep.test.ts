@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { testSchema } from "../../coordinator/testing.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { TurnCounts } from "./turn-counts.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 

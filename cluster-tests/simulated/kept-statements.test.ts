@@ -5,8 +5,8 @@ import { expect, test } from "vitest"
 import { SlowQueries } from "../../coordinator/requests/slow-queries.ts"
 import type { ActivityEntry } from "../../coordinator/statements/activity-log.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { BugLog } from "../../node/bug-log.ts"
-import { boundValues } from "../../simulation/simulated-client.ts"
+import { BugLog } from "../../node/support/bug-log.ts"
+import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 import { type SecuredNode, securedNode } from "./secured-node.ts"
 
 const MEBIBYTE = 1024 * 1024

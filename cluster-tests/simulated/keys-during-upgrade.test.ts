@@ -2,9 +2,9 @@
 import { beforeAll, expect, test, vi } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { encodeClustering } from "../../data/row-format.ts"
-import { runControl } from "../../node/controls/controls.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { runControl } from "../../node/admin/controls.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 let cluster: SimulatedCluster
 const ask = (text: string): Promise<ClientResult> => cluster.wait(cluster.client(1).query(text))

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, OverloadedError, ReadTimeoutError } from "../../cql/errors.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult, SimulatedClient } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 
 const READS = 200
 const PARTITION_BYTES = 100_000

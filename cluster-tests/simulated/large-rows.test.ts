@@ -1,10 +1,10 @@
 // Work over large rows yields by bytes: a few rows must not hold the node as long as thousands would.
 import { beforeAll, expect, test, vi } from "vitest"
-import { digestRows } from "../../coordinator/views/row-walk.ts"
+import { digestRows } from "../../coordinator/views/entries/row-walk.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { itemSize } from "../../data/row-format.ts"
 import { FULL_RANGE } from "../../data/token.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { SSTableSource } from "../../storage/sstable/sstable-source.ts"
 import { JOBS, run } from "./members.ts"
 import { TurnCounts } from "./turn-counts.ts"

@@ -5,7 +5,7 @@ import { tokenOf } from "../../data/token.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 test("an acknowledgement of what a process asked that has died is none for the next one", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3), storeOptions: { commitlogSync: "batch" } })

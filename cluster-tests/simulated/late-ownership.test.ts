@@ -5,7 +5,7 @@ import { DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts
 import { FULL_RANGE } from "../../data/token.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 
 const KEYS = Array.from({ length: 100 }, (_, k) => k)

@@ -4,8 +4,8 @@ import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { TABLE_ID, insert } from "../../coordinator/testing.ts"
 import type { MetadataService } from "../../node/metadata/metadata-service.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const LATE = { ...CALM, delayMinMs: 800, delayMaxMs: 800 }
 const SLOW = { ...CALM, delayMinMs: 500, delayMaxMs: 500 }

@@ -4,8 +4,8 @@ import { beforeAll, expect, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { ExistingRow } from "../../cql/writes/existing-rows.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 let cluster: SimulatedCluster
 let lastKey = 0

@@ -2,9 +2,9 @@
 import { expect, test, vi } from "vitest"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
-import { openBinary } from "../../node/start-node.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import { boundValues } from "../../simulation/simulated-client.ts"
+import { openBinary } from "../../node/wiring/start-node.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 
 const SECURITY: SecuritySettings = { ...OPEN, hasLogins: true, hasPermissions: false, superuserPassword: "first", hashRounds: 4 }
 

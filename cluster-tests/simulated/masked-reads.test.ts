@@ -1,7 +1,7 @@
 // A role without UNMASK and SELECT_MASKED learns nothing about masked values from what accompanies its rows.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 import { type SecuredNode, securedNode } from "./secured-node.ts"
 
 const IDS = [1, 2, 3, 4]

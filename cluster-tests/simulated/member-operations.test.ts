@@ -1,7 +1,7 @@
 // What an operator asks of a cluster's members besides joining and leaving (moves.test.ts).
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "./members.ts"
 
 const ROWS = 40

@@ -1,8 +1,8 @@
 // For tests of members that come, go and are away: a table with a view, and an operator's commands.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
-import { operationParts } from "../../node/operation-parts.ts"
+import { operationParts } from "../../node/admin/operation-parts.ts"
 import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
-import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as digest } from "../../storage/read/digest-job.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"

@@ -3,8 +3,8 @@
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Random } from "../../runtime/random.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 import { JOBS, startOperation } from "./members.ts"
 import { pick } from "./random-views.ts"
 

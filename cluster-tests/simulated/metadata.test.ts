@@ -5,8 +5,8 @@
 // 3. A majority goes on changing the schema, whichever nodes are gone. A minority refuses at once, and serves data.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
-import type { Environment } from "../../simulation/environment.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const KEYSPACE = "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"

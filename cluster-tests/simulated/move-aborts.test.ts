@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, firstRows, operate, rowsOf, run, startMembers, startOperation, untilMembers } from "./members.ts"
 
 const ROWS = 16

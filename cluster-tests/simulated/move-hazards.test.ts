@@ -1,10 +1,10 @@
 // What a move of ownership could lose, bring back or wait for without end: one test for each way.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { QUESTION } from "../../coordinator/views/scrub-messages.ts"
+import { QUESTION } from "../../coordinator/views/scrub/scrub-messages.ts"
 import { askToJoin } from "../../node/members/join.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { firstRows, operate, rowsOf, run, startMembers, untilMembers } from "./members.ts"
 
 const ROWS = 12

@@ -5,7 +5,7 @@ import { loadState, paxosTable } from "../../coordinator/paxos/paxos-table.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { DiskError } from "../../runtime/disk.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 
 const DAY = 86_400

@@ -7,7 +7,7 @@ import { isAfter, laterBallot } from "../../coordinator/paxos/ballot.ts"
 import { acceptMutation, commitMutation, loadState, paxosTable, promiseMutation } from "../../coordinator/paxos/paxos-table.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const NOW_SECONDS = 1000
 

@@ -1,8 +1,8 @@
 // Scans and index queries that yield often, while rows are written, flushed, compacted and truncated.
 import { expect } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import type { Store } from "../../storage/store.ts"
 import { built, everyPage } from "./index-cluster.ts"
 import { JOBS } from "./members.ts"

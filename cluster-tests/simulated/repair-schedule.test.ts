@@ -1,7 +1,7 @@
 // Scheduled repair over simulated weeks, while a replica is down, cannot store writes or has a wrong clock.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, run } from "./members.ts"
 
 const DAY_SECONDS = 86_400

@@ -16,8 +16,8 @@ import { type ResponsePartition, readResponse } from "../../coordinator/reads/re
 import { RepairError } from "../../coordinator/repair/range-repair.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { type ClusterOptions, type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import { type ClusterOptions, type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 import { JOBS } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 

@@ -5,8 +5,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import { run as ingest } from "../../storage/jobs/ingest.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const ROWS = 60
 

@@ -7,7 +7,7 @@ import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { tokenOf } from "../../data/token.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { RowTexts, deleteRow, insert, testSchema } from "../../coordinator/testing.ts"
 
 /** The engine on simulated disks; it and the store in memory take turns by seed. */

@@ -1,6 +1,6 @@
 // Clusters in which nothing happens for a while (node/members/rest.ts).
 import { expect, test } from "vitest"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const ASKED = "SELECT release_version FROM system.local"
 

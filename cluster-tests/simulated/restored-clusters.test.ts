@@ -1,8 +1,8 @@
 // All nodes are restored from disk copies of different moments, and a majority of voters is lost for good.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { forceRecovery } from "../../node/recovery/force-recovery.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import { forceRecovery } from "../../node/admin/force-recovery.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
 import { operate, rowsOf, run, untilMembers } from "./members.ts"
 

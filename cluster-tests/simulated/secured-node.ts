@@ -2,8 +2,8 @@
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
-import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientOptions, ClientResult, SimulatedClient } from "../../simulation/simulated-client.ts"
+import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientOptions, ClientResult, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 

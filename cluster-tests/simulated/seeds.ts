@@ -3,7 +3,7 @@
 // What the cluster is like is drawn from the seed as well (environment.ts).
 import { test } from "vitest"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
-import { Environment, type Knobs } from "../../simulation/environment.ts"
+import { Environment, type Knobs } from "../../simulation/cluster/environment.ts"
 
 /** `fixed`: knobs that the test cannot do without. */
 export function forSeeds(name: string, file: string, usual: number, run: (seed: number, environment: Environment) => Promise<void>, fixed: Partial<Knobs> = {}): void {

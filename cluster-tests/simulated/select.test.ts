@@ -3,9 +3,9 @@
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { PATIENT } from "../../simulation/environment.ts"
+import { PATIENT } from "../../simulation/cluster/environment.ts"
 import { forSeeds } from "./seeds.ts"
-import type { ClientOptions, SimulatedClient } from "../../simulation/simulated-client.ts"
+import type { ClientOptions, SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 
 const STATEMENTS = [
   "SELECT * FROM app.t",

@@ -9,11 +9,11 @@ import { decodeRow } from "../../data/row-format.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
-import { MemoryStore } from "../../simulation/memory-store.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
+import { MemoryStore } from "../../simulation/cluster/memory-store.ts"
 import { forSeeds } from "./seeds.ts"
 import { RowTexts, clusteringOf, deletePartition, deleteRange, deleteRow, insert, insertStatic, testSchema } from "../../coordinator/testing.ts"
-import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 
 const NOW_SECONDS = 1000
 const KEYS = ["a", "b", "c", "d"]

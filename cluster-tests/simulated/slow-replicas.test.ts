@@ -10,7 +10,7 @@ import { CALM } from "../../runtime/simulated/simulated-network.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const MEMTABLE_BYTES = 1 << 19
 const VALUE = "x".repeat(1000)

@@ -1,9 +1,9 @@
 // A snapshot is imported while its table is truncated: what is left of the import does not come behind the truncation.
 import { expect, test } from "vitest"
 import { type Answer, OPERATIONS, type OperationParts } from "../../node/admin/operations.ts"
-import { operationParts } from "../../node/operation-parts.ts"
+import { operationParts } from "../../node/admin/operation-parts.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const ROWS = 1000
 

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest"
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { type Operated, copyDisk, restoreDisk, startOperated } from "./disk-copies.ts"
 import { operate, rowsOf, run, untilMembers } from "./members.ts"
 

@@ -8,7 +8,7 @@ import { expect } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { Random } from "../../runtime/random.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const FILE = "cluster-tests/simulated/start-histories.test.ts"

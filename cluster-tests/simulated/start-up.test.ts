@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 test("nodes that start together are one cluster, each with the number it wished for, and agree on the schema", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 5, schema: testSchema(3) })

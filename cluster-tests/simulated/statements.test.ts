@@ -2,8 +2,8 @@
 import { expect, test } from "vitest"
 import { CONSISTENCY, WriteTimeoutError } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import { type ClientOptions, type ClientResult, type SimulatedClient, boundValues } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { type ClientOptions, type ClientResult, type SimulatedClient, boundValues } from "../../simulation/cluster/simulated-client.ts"
 import { testSchema } from "../../coordinator/testing.ts"
 
 const KEYSPACE = "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"

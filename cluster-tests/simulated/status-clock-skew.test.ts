@@ -1,9 +1,9 @@
 // What `nodetool status` says about the nodes' clocks.
 import { expect, test } from "vitest"
 import { membersOf } from "../../node/admin/member-operations.ts"
-import { statusText } from "../../node/nodetool/member-verbs.ts"
-import { operationParts } from "../../node/operation-parts.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { statusText } from "../../cli/nodetool/member-verbs.ts"
+import { operationParts } from "../../node/admin/operation-parts.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS } from "./members.ts"
 
 test("status warns about the live nodes whose clocks are off, and about no others", async () => {

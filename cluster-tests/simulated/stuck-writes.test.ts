@@ -7,8 +7,8 @@ import { insert, testSchema } from "../../coordinator/testing.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const SEGMENT_BYTES = 64 * 1024
 

@@ -5,8 +5,8 @@
 // With periodic something is, or the test could not fail.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
-import { Environment, type Knobs } from "../../simulation/environment.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import { Environment, type Knobs } from "../../simulation/cluster/environment.ts"
 import { forSeeds } from "./seeds.ts"
 
 const NODES = [1, 2, 3]

@@ -7,7 +7,7 @@ import { tokenOf } from "../../data/token.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { RowTexts, insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 
 function inTwoCenters(): SchemaDescriptor {
   const schema = testSchema(1)

@@ -7,8 +7,8 @@ import { insert, testSchema } from "../../coordinator/testing.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientOptions, ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientOptions, ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 interface Trace {
   readonly duration: number

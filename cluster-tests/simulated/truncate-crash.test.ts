@@ -5,7 +5,7 @@ import type { RowSink } from "../../data/local-store.ts"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 
 const ROWS = 5
 

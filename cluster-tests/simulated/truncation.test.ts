@@ -15,7 +15,7 @@ import { ResponseWriter } from "../../coordinator/reads/read-response.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 
 const RUN_MS = 20_000

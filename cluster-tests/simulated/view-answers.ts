@@ -1,7 +1,7 @@
 // Asking a simulated cluster about tables and views of ints.
 import { CONSISTENCY } from "../../cql/errors.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientOptions } from "../../simulation/simulated-client.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import type { ModelRow } from "./random-views.ts"
 
 /** All pages of the answer; through node 1 and at ALL unless the options say otherwise. */

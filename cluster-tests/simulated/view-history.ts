@@ -7,8 +7,8 @@
 //   - every view read at ALL through every node equals the query recomputed from the base (L2), now and at every later time.
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
-import { type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 import { type KeyType, type ViewDefinition, baseDescriptor, makeView } from "../../data/testdata/view-tables.ts"
 import type { SchemaDescriptor, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { tokenOf } from "../../data/token.ts"

@@ -1,6 +1,6 @@
 // Jobs on views through CQL and the admin port (docs/view-jobs.md): what they find, what they leave alone, and how they are steered.
 import { expect, onTestFinished, test, vi } from "vitest"
-import { AgreedRows, NotAgreedError } from "../../coordinator/views/agreed-row.ts"
+import { AgreedRows, NotAgreedError } from "../../coordinator/views/scrub/agreed-row.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { securedNode } from "./secured-node.ts"
 import { BY_A, NOTHING_FOUND, ViewSession, valuesOf } from "./view-session.ts"

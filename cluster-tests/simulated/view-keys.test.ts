@@ -3,7 +3,7 @@ import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const KEYSPACE = "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
 const VIEW = "CREATE MATERIALIZED VIEW app.by_a AS SELECT * FROM app.base WHERE a IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (a, k, c)"

@@ -1,7 +1,7 @@
 // Views of large rows: an append costs what it adds, and the memory for entries on their way is bounded in bytes.
 import { afterEach, expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
-import { JobPace } from "../../coordinator/views/job-pace.ts"
+import { JobPace } from "../../coordinator/views/state/job-pace.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"

@@ -10,7 +10,7 @@ import { baseRow } from "../../coordinator/views/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { namedViews, schemaOf } from "./view-history.ts"
 import { RowCollector, readBase, readView, recompute, showEntries } from "./view-oracle.ts"
 

@@ -1,7 +1,7 @@
 // The faults of random histories with views: partitions, bad links, flushes, kills, losses of power and TRUNCATE.
 import type { Random } from "../../runtime/random.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { Environment } from "../../simulation/environment.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { Environment } from "../../simulation/cluster/environment.ts"
 
 export interface NemesisOptions {
   readonly isOver: () => boolean

@@ -11,7 +11,7 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { BASE_ID, type BaseColumn, type ViewDefinition } from "../../data/testdata/view-tables.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { type SimulatedCluster, wholeTable } from "../../simulation/cluster.ts"
+import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 
 /** "key values | column=value …" of every row, sorted. */
 export type Shown = readonly string[]

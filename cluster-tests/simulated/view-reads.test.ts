@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 const SCHEMA = [
   "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",

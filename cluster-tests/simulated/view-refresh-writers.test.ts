@@ -1,10 +1,10 @@
 // Refreshes of rows that are being written: every row that exists throughout is in the view exactly once afterwards.
 import { expect, test, vi } from "vitest"
-import { JobPace } from "../../coordinator/views/job-pace.ts"
-import { ScrubWalk } from "../../coordinator/views/scrub-walk.ts"
+import { JobPace } from "../../coordinator/views/state/job-pace.ts"
+import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { drawSizes } from "../../simulation/shrunken-sizes.ts"
+import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { operate, untilMembers } from "./members.ts"
 import { forSeeds } from "./seeds.ts"
 import { BY_A, ViewSession } from "./view-session.ts"

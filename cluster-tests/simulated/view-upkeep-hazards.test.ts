@@ -1,8 +1,8 @@
 // Small histories in which jobs, refresh and query rewrite meet changes of members and restores.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { RESTORE_CONTROLS } from "../../node/controls/restore-controls.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { RESTORE_CONTROLS } from "../../node/admin/restore-controls.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { operate, untilMembers } from "./members.ts"
 import { BY_A, ViewSession } from "./view-session.ts"
 

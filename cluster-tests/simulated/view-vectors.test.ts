@@ -8,7 +8,7 @@ import { resolveTable } from "../../data/resolve-schema.ts"
 import { BASE_DESCRIPTOR } from "../../data/testdata/view-tables.ts"
 import { VECTORS, type Vector, type VectorMutation } from "../../data/testdata/view-vectors.ts"
 import type { Random } from "../../runtime/random.ts"
-import type { SimulatedCluster } from "../../simulation/cluster.ts"
+import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { forSeeds } from "./seeds.ts"
 import { readBase, readView, recompute } from "./view-oracle.ts"
 

@@ -8,8 +8,8 @@ import type { TableSchema } from "../../data/schema.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { SimulatedClient } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { SimulatedClient } from "../../simulation/cluster/simulated-client.ts"
 import { forSeeds } from "./seeds.ts"
 
 const schemaWith = (replication: string): readonly string[] => [

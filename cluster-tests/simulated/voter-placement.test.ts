@@ -1,6 +1,6 @@
 // A cluster that grew one data centre or rack after the other can change schema and members without any one of them.
 import { expect, test } from "vitest"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"
 
 test.each([

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import type { Random } from "../../runtime/random.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
-import type { ClientResult } from "../../simulation/simulated-client.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
+import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 const TURNS = 20
 const MOST_SKEW_MICROS = 50_000

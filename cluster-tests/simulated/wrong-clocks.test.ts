@@ -1,7 +1,7 @@
 // A wrong clock affects only the keys that were written or read through it while it was wrong.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { SimulatedCluster } from "../../simulation/cluster.ts"
+import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, run } from "./members.ts"
 
 const DAY_MICROS = 86_400e6

@@ -1,7 +1,7 @@
 // The verbs of POST /operations, and the fields of their responses. A simulated cluster gives them, so that the same
 // optional fields appear in every run.
 import { OPERATIONS } from "../../node/admin/operations.ts"
-import { CONTROLS, runControl } from "../../node/controls/controls.ts"
+import { CONTROLS, runControl } from "../../node/admin/controls.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
 import { operate, run } from "../simulated/members.ts"
 import { fieldLines } from "./json-fields.ts"

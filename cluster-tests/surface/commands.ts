@@ -2,7 +2,7 @@
 import { Command } from "commander"
 import { vi } from "vitest"
 import { FAULT_USAGE } from "../../node/faults/fault-words.ts"
-import { main } from "../../node/main.ts"
+import { main } from "../../cli/main.ts"
 
 /** `cqlsh` passes its arguments to another program, and `fault` does not use commander. */
 const WITHOUT_PARSER = new Set(["cqlsh", "fault"])

@@ -1,11 +1,11 @@
 // The cluster's state as plain data, how a change alters it, and the snapshot that code asks. Pure: all nodes apply the same
 // entries of the metadata log in the same order and hold equal states.
-import { evaluatorOf } from "../../cql/views/computation.ts"
+import { evaluatorOf } from "../../cql/select/computation.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { Epoch, KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
-import { rolesAfterSchema } from "../../cql/roles/resources.ts"
+import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
 import type { NodeDescriptor, Placement } from "../../data/topology.ts"
 import { type Change, type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { Move, Ownership } from "./move.ts"

@@ -46,7 +46,7 @@ export interface JobOrder {
   readonly scope?: ViewScope
   /** Of the repair that follows when a view is made immediate, or when ranges have moved during the build of one that is not. */
   readonly isCatchUp?: true
-  /** The job follows views/row-refresh.ts. Proposed only when all nodes know that: their shares must fit together. */
+  /** The job follows scrub/row-refresh.ts. Proposed only when all nodes know that: their shares must fit together. */
   readonly isByRow?: true
   /** Of a refresh: the dirty buckets (ring-buckets.ts), and what holds when it is done. */
   readonly refresh?: Refreshed & { readonly dirty: string }

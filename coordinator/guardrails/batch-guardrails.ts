@@ -3,7 +3,7 @@
 import { InvalidRequestError } from "../../cql/errors.ts"
 import type { WritePlan } from "../../cql/plan.ts"
 import type { BatchType } from "../../cql/request.ts"
-import { inHashOrder, textHash } from "../../cql/statements/hash-order.ts"
+import { inHashOrder, textHash } from "../../cql/terms/hash-order.ts"
 import { mutationKey } from "../../data/mutation.ts"
 import type { Schema } from "../../data/schema.ts"
 import { firstTable } from "../../data/mutation-updates.ts"

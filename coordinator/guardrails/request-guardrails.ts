@@ -8,7 +8,7 @@ import type { BoundValues, ClientState, QueryOptions, Reply } from "../../cql/re
 import { coversAll } from "../../cql/select/select-index.ts"
 import { SelectPlan } from "../../cql/select/select-plan.ts"
 import type { KeyRestriction } from "../../cql/select/select-restriction.ts"
-import { orderValues } from "../../cql/statements/bind-variables.ts"
+import { orderValues } from "../../cql/terms/bind-variables.ts"
 import { ConditionalPlan } from "../../cql/writes/cas-plan.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"

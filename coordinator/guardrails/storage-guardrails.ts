@@ -1,6 +1,6 @@
 // Guardrails on what a node has stored. No client is there to be told, so they write to the log, and flushes and compactions go on.
 // How full a disk is reaches all coordinators with the heartbeats; they refuse the writes (request-guardrails.ts).
-import { cqlLiteral } from "../../cql/statements/cql-literal.ts"
+import { cqlLiteral } from "../../cql/terms/cql-literal.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"

@@ -2,7 +2,7 @@
 // Tables and columns are Cassandra's. A history that cannot be written is no reason to fail a repair.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
-import { NO_VALUES } from "../../cql/statements/bind-variables.ts"
+import { NO_VALUES } from "../../cql/terms/bind-variables.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import { formatToken } from "../../data/token.ts"

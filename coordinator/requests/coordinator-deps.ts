@@ -92,7 +92,7 @@ export interface CoordinatorDeps {
   readonly maxUnansweredBytes?: number
   /** See reads/held-answers.ts; unset: its own bound. */
   readonly maxHeldAnswerBytes?: number
-  /** Unset: those of groups/spans.ts. */
+  /** Unset: those of aggregates/spans.ts. */
   readonly figureSizes?: FigureSizes | undefined
   /** Of clients; see mutation-size.ts. */
   readonly maxMutationBytes: number

@@ -2,7 +2,7 @@
 //
 // It is refused here, before anybody has it, and nowhere else: what is made of it (view entries, a batch's row, the commit of a
 // conditional update, which has it twice) is larger, and a replica takes whatever another one took.
-import { jsonText } from "../../cql/functions/value-text.ts"
+import { jsonText } from "../../cql/values/value-text.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { combineMutations } from "../../data/combine-mutations.ts"
 import { mutationKey } from "../../data/mutation.ts"

@@ -1,11 +1,11 @@
 // Who may run what, asked with every request where clients log in. Roles are part of the cluster metadata: there is nothing to wait for, no
 // copy that grows old, and what is granted or revoked counts for the next request, of connections and prepared statements alike.
-import { type KnownRole, KnownRoles } from "../../cql/roles/known-roles.ts"
+import { type KnownRole, KnownRoles } from "../../cql/permissions/known-roles.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
 import type { SchemaPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
-import type { Needs } from "../../cql/roles/need.ts"
-import { resourceText, tableResource } from "../../cql/roles/resources.ts"
+import type { Needs } from "../../cql/permissions/need.ts"
+import { resourceText, tableResource } from "../../cql/permissions/resources.ts"
 import { addressOf, groupsOfAddress } from "../../data/cidr.ts"
 import { type Permission, type RolesDescriptor, rolesOf } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"

@@ -4,7 +4,7 @@
 // Such a client may not send a plain state either: a position of its choosing is a search of the masked column.
 import type { ReadPlan } from "../../cql/plan.ts"
 import type { QueryOptions, Reply } from "../../cql/request.ts"
-import type { Needs } from "../../cql/roles/need.ts"
+import type { Needs } from "../../cql/permissions/need.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Access } from "./access.ts"
 import { type PagingKeyDeps, ensurePagingKey, mayCreatePagingKey } from "./paging-key.ts"

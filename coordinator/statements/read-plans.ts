@@ -2,12 +2,12 @@
 //
 // 1. For a client that may not see masked values, the statement is compiled with the masks.
 // 2. A paged read continues in the table that its first page came from. When a view is rebuilt, that may be a hidden
-//    copy by now (cql/views/view-copies.ts), whose rows can be in another order than those of the visible view.
+//    copy by now (cql/schema/view-copies.ts), whose rows can be in another order than those of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/paging-state.ts"
-import { evaluatorOf } from "../../cql/views/computation.ts"
-import { withCopyShown } from "../../cql/views/view-copies.ts"
+import { evaluatorOf } from "../../cql/select/computation.ts"
+import { withCopyShown } from "../../cql/schema/view-copies.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"

@@ -1,4 +1,4 @@
-// Which plan answers a request when views may answer in their table's place (cql/views/query-rewrite.ts).
+// Which plan answers a request when views may answer in their table's place (cql/rewrite/query-rewrite.ts).
 import { CONSISTENCY, type Consistency, InvalidRequestError } from "../../cql/errors.ts"
 import type { ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
@@ -7,7 +7,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { isImmediate, isSynchronous } from "../../data/view-maintenance.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
-import { buildState, isCatchingUp } from "../views/view-state.ts"
+import { buildState, isCatchingUp } from "../views/state/view-state.ts"
 import type { TraceSession } from "./tracing.ts"
 
 /** The plan of a view; null: the table's own. Throws InvalidRequestError when only a view could answer and none may. */

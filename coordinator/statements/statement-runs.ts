@@ -11,7 +11,7 @@ import type { Completion } from "../requests/coordinator.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import { OPERATION, type RequestLatencies } from "../requests/request-latencies.ts"
 import type { TraceSession } from "./tracing.ts"
-import type { CheckedRead } from "../views/checked-read.ts"
+import type { CheckedRead } from "../views/scrub/checked-read.ts"
 
 const MAX_POOLED = 4096
 /** An aggregate over a whole table is a loop of thousands of reads. */

@@ -14,7 +14,7 @@ import { CONSISTENCY, type Consistency, UnavailableError, consistencyName } from
 import { REDACTED } from "../../cql/language/redaction.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
 import type { BoundValues, QueryOptions, Reply } from "../../cql/request.ts"
-import { cqlLiteral } from "../../cql/statements/cql-literal.ts"
+import { cqlLiteral } from "../../cql/terms/cql-literal.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { combineMutations } from "../../data/combine-mutations.ts"
 import { MutationWriter } from "../../data/mutation.ts"

@@ -3,11 +3,11 @@
 import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"
-import { encodedRows } from "../../cql/statements/result-metadata.ts"
-import { JOB_RESULT } from "../../cql/views/view-job-plan.ts"
+import { encodedRows } from "../../cql/terms/result-metadata.ts"
+import { JOB_RESULT } from "../../cql/schema/view-job-plan.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
-import { type JobStatus, isOpen } from "../view-jobs/job-status.ts"
-import type { ViewJobs } from "../view-jobs/view-jobs.ts"
+import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
+import type { ViewJobs } from "../views/jobs/view-jobs.ts"
 
 /** Rejects with RequestErrors. The values are read before this returns. */
 export async function executeViewJob(jobs: ViewJobs, plan: ViewJobPlan, values: BoundValues, reply: Reply): Promise<void> {

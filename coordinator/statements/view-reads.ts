@@ -7,7 +7,7 @@ import { maintenanceOf } from "../../data/view-maintenance.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
-import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/view-state.ts"
+import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/state/view-state.ts"
 
 /** The build of a small table is over by then: its first readers get all rows instead of a warning. */
 const SHORT_BUILD_MS = 1000

@@ -11,7 +11,7 @@ import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { NO_PACE } from "../requests/backlog-pace.ts"
 import { MessageRouter } from "../requests/messages.ts"
 import { WaitingRequests } from "../requests/waiting-requests.ts"
-import { encodeObligation } from "./obligation.ts"
+import { encodeObligation } from "./entries/obligation.ts"
 import { FakeStore, TestMetadata, VIEW_ID, baseRow, schemaWith } from "./testing.ts"
 import { ViewManager } from "./view-manager.ts"
 

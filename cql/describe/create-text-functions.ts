@@ -3,8 +3,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { AggregateDescriptor, FunctionDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
-import { cqlLiteral } from "../statements/cql-literal.ts"
-import { quoteString } from "../statements/term-text.ts"
+import { cqlLiteral } from "../terms/cql-literal.ts"
+import { quoteString } from "../terms/term-text.ts"
 
 /** `f(int, text)`: as lists of functions name it. */
 export function functionName({ name, argumentTypes }: FunctionDescriptor | AggregateDescriptor): string {

@@ -1,7 +1,7 @@
 // CREATE statements of keyspaces and user types, formatted as DESCRIBE prints them.
 import type { KeyspaceSchema, TypeDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
-import { quoteString } from "../statements/term-text.ts"
+import { quoteString } from "../terms/term-text.ts"
 
 const LOCATOR_PACKAGE = "org.apache.cassandra.locator."
 

@@ -5,7 +5,7 @@ import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { formatDouble } from "../schema/properties.ts"
 import { maintenanceTexts } from "../schema/view-maintenance.ts"
-import { quoteString } from "../statements/term-text.ts"
+import { quoteString } from "../terms/term-text.ts"
 
 /** Quoted keys and values, sorted by key. */
 export function mapText(map: Readonly<Record<string, string>>): string {

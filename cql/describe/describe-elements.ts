@@ -3,10 +3,10 @@ import type { AggregateDescriptor, FunctionDescriptor, IndexSchema, KeyspaceSche
 import { assert } from "../../runtime/pure.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
-import { createIndexText } from "./create-text-indexes.ts"
+import { createIndexText } from "../schema/create-text-indexes.ts"
 import { createKeyspaceText, createTypeText } from "./create-text-keyspaces.ts"
 import { createTableText, createViewText } from "./create-text-tables.ts"
-import { referencesUserType } from "../schema/types.ts"
+import { referencesUserType } from "../values/types.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 
 export interface SchemaElement {

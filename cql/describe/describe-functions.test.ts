@@ -7,9 +7,9 @@ import type { DescribeStatement } from "../language/ast-schema.ts"
 import { parseStatement } from "../language/parse.ts"
 import { ScriptSandbox } from "../scripts/sandbox.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../scripts/script-host.ts"
-import { NO_VALUES } from "../statements/bind-variables.ts"
+import { NO_VALUES } from "../terms/bind-variables.ts"
 import { compileDescribe } from "./describe.ts"
-import { SchemaSandbox } from "../schema/sandbox.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const scripts = new ScriptSandbox({ load: loadQuickJs, loadJavaParser, nowMicros: () => 0, limits: DEFAULT_SCRIPT_LIMITS })
 

@@ -7,9 +7,9 @@ import type { DescribeStatement } from "../language/ast-schema.ts"
 import { parseStatement } from "../language/parse.ts"
 import type { DescribeContext } from "../plan.ts"
 import type { QueryOptions } from "../request.ts"
-import { NO_VALUES } from "../statements/bind-variables.ts"
+import { NO_VALUES } from "../terms/bind-variables.ts"
 import { compileDescribe } from "./describe.ts"
-import { SchemaSandbox } from "../schema/sandbox.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const CONTEXT: DescribeContext = {
   clusterName: "Test Cluster", partitioner: "org.apache.cassandra.dht.Murmur3Partitioner", snitch: "org.apache.cassandra.locator.GossipingPropertyFileSnitch",

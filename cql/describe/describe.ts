@@ -15,7 +15,7 @@ import { decodeDescribeState, encodeDescribeState } from "./describe-paging.ts"
 import {
   type SchemaElement, aggregateElement, byName, functionElement, indexElement, keyspaceElement, keyspaceElements, tableElement, tableElements, tablesOf, typeElement,
 } from "./describe-elements.ts"
-import { resultMetadata } from "../statements/result-metadata.ts"
+import { resultMetadata } from "../terms/result-metadata.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 
 const TEXT = nativeType("text")

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { type Accumulator, Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
 import { native } from "./function.ts"
-import { decodeFloating, encodeDecimal, encodeFloating, encodeInteger } from "./numbers.ts"
+import { decodeFloating, encodeDecimal, encodeFloating, encodeInteger } from "../values/numbers.ts"
 
 const doubles = fc.double().map((value) => encodeFloating("double", value))
 const bigints = fc.bigInt().map((value) => encodeInteger("bigint", value))

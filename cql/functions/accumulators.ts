@@ -8,7 +8,7 @@ import type { AggregateState } from "./function.ts"
 import {
   type Decimal, type IntegerName, addDecimals, decodeDecimal, decodeFloating, decodeInteger, encodeDecimal, encodeFloating,
   encodeInteger,
-} from "./numbers.ts"
+} from "../values/numbers.ts"
 
 type Values = readonly (Uint8Array | null)[]
 /** 1: rows are added. -1: rows that were added before are taken out. */

@@ -3,7 +3,7 @@ import type { CqlType } from "../../data/cql-type.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
 import { Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
 import { type AggregateFunction, type AggregateState, type Overload, native } from "./function.ts"
-import { NUMERIC_TYPES, type NumericName } from "./numbers.ts"
+import { NUMERIC_TYPES, type NumericName } from "../values/numbers.ts"
 
 function numericState(name: NumericName, average: boolean): AggregateState {
   if (name === "decimal") return new DecimalSum(average)

@@ -6,8 +6,8 @@ import { FunctionFailureError } from "../errors.ts"
 import {
   type Decimal, type IntegerName, type NumericName, addDecimals, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger,
   isInteger, parseDecimal, precisionOf, rescale,
-} from "./numbers.ts"
-import { javaNumber } from "./value-text.ts"
+} from "../values/numbers.ts"
+import { javaNumber } from "../values/value-text.ts"
 
 export type ArithmeticOperator = "+" | "-" | "*" | "/" | "%"
 

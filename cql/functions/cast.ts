@@ -6,9 +6,9 @@ import { InvalidRequestError } from "../errors.ts"
 import { type ScalarFunction, scalar } from "./function.ts"
 import {
   type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger, isInteger, numericName, parseDecimal,
-} from "./numbers.ts"
+} from "../values/numbers.ts"
 import { decodeDateMs, decodeMs, encodeDate, encodeMs, timeUuidMs } from "./time-functions.ts"
-import { nativeText } from "./value-text.ts"
+import { nativeText } from "../values/value-text.ts"
 
 type Convert = (value: Buffer) => Buffer
 

@@ -3,9 +3,10 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { packCollection, unpackNullable } from "../../data/types/collections.ts"
 import type { AggregateFunction, FunctionArgument, FunctionSite, Overload, ScalarFunction } from "./function.ts"
-import { asBuffer, native } from "./function.ts"
+import { native } from "./function.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { typeName } from "../../data/types/type-name.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** Finds the aggregate of a name for elements of a type. */
 export type FindAggregate = (name: string, element: CqlType, site: FunctionSite) => AggregateFunction | null

@@ -3,7 +3,7 @@
 //
 // What is bad about it: results of more than MOST_DIGITS digits are cut, where Cassandra takes minutes for them.
 import { InvalidRequestError } from "../errors.ts"
-import { type Decimal, powerOfTen } from "./numbers.ts"
+import { type Decimal, powerOfTen } from "../values/numbers.ts"
 
 const LEAST_DIGITS = 32
 const MOST_DIGITS = 1000

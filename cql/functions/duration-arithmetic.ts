@@ -2,8 +2,8 @@
 // Times are 64-bit numbers, which no double holds: BigInts, but where the calendar counts days.
 import type { DurationValue } from "../../data/types/operations.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { daysFromDate, daysInMonth } from "../statements/civil-days.ts"
-import { civilDate, durationText, splitDays } from "./value-text.ts"
+import { daysFromDate, daysInMonth } from "../values/civil-days.ts"
+import { civilDate, durationText, splitDays } from "../values/value-text.ts"
 
 const MS_PER_DAY = 86_400_000n
 const NANOSECONDS_PER_MS = 1_000_000n

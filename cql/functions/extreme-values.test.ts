@@ -12,10 +12,10 @@ import { blobFunctions } from "./blob-functions.ts"
 import { castFunction } from "./cast.ts"
 import { type CqlFunction, type Overload, native } from "./function.ts"
 import { mathFunctions } from "./math-functions.ts"
-import { NUMERIC_TYPES } from "./numbers.ts"
+import { NUMERIC_TYPES } from "../values/numbers.ts"
 import { timeFunctions } from "./time-functions.ts"
 import { findOperation } from "./operations.ts"
-import { jsonText } from "./value-text.ts"
+import { jsonText } from "../values/value-text.ts"
 
 const hex = (...texts: string[]): Buffer[] => texts.map((text) => Buffer.from(text, "hex"))
 const int64 = hex("0000000000000000", "0000000000000001", "ffffffffffffffff", "7fffffffffffffff", "8000000000000000", "fffff4e2f964ac00", "fffff4e2f964abff", "00005dbf6c9b0000", "0020000000000001", "00000000000003e8")

@@ -1,8 +1,9 @@
 // What a CQL function is: native ones are of the keyspace `system`, the others of the user's (user-functions.ts).
-import { Buffer } from "../../runtime/pure.ts"
+import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { FunctionContext } from "./context.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 export interface FunctionName {
   /** Null: not qualified. */
@@ -94,8 +95,4 @@ export function scalar(name: string, argumentTypes: readonly CqlType[], returnTy
     return body(args.map((arg) => asBuffer(arg as Uint8Array)), context)
   }
   return { kind: "scalar", name, argumentTypes, returnType, deterministic: true, execute }
-}
-
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

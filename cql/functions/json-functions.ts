@@ -3,10 +3,11 @@ import type { Overload, ScalarFunction } from "./function.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { FunctionFailureError, InvalidRequestError } from "../errors.ts"
-import { type JsonValue, encodeJson, parseJson } from "../statements/json-values.ts"
-import { asBuffer, native } from "./function.ts"
+import { type JsonValue, encodeJson, parseJson } from "../values/json-values.ts"
+import { native } from "./function.ts"
 import { isNullOrEmpty } from "./user-functions.ts"
-import { jsonText } from "./value-text.ts"
+import { jsonText } from "../values/value-text.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** Each call around a call doubles the backslashes. */
 const MAX_ARGUMENT_BYTES = 16 << 20

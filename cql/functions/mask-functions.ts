@@ -1,5 +1,5 @@
 // Functions that hide values: mask_null, mask_default, mask_replace, mask_inner, mask_outer and mask_hash. They are called
-// like any other, and may be attached to columns (schema/masks.ts).
+// like any other, and may be attached to columns (terms/masks.ts).
 import { Buffer, digest } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { packCollection } from "../../data/types/collections.ts"
@@ -7,7 +7,8 @@ import { packVector } from "../../data/types/pack-values.ts"
 import { packTuple } from "../../data/types/tuples.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { type FunctionArgument, type Overload, type ScalarFunction, asBuffer } from "./function.ts"
+import type { FunctionArgument, Overload, ScalarFunction } from "./function.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 const TEXT = nativeType("text")
 const INT = nativeType("int")

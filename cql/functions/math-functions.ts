@@ -7,7 +7,7 @@ import { type Overload, native, scalar } from "./function.ts"
 import {
   type Decimal, type IntegerName, NUMERIC_TYPES, type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger,
   isInteger, powerOfTen, rescale,
-} from "./numbers.ts"
+} from "../values/numbers.ts"
 
 type OneNumber = (value: number) => number
 type OneDecimal = (value: Decimal) => Decimal

@@ -7,9 +7,9 @@ import { nativeType } from "../../data/types/type-name.ts"
 import type { FunctionFailureError } from "../errors.ts"
 import { type ArithmeticOperator, arithmeticType, calculate, operationFailure } from "./arithmetic.ts"
 import { addDuration } from "./duration-arithmetic.ts"
-import { numericName } from "./numbers.ts"
+import { numericName } from "../values/numbers.ts"
 import { decodeDateMs, decodeDuration, decodeMs, encodeDate, encodeMs } from "./time-functions.ts"
-import { durationText } from "./value-text.ts"
+import { durationText } from "../values/value-text.ts"
 
 const NANOSECONDS_PER_MS = 1_000_000n
 

@@ -1,7 +1,8 @@
 // lower() and upper(), which Cassandra lacks. They map code point by code point, whatever the language: ß stays ß.
 import { Buffer } from "../../runtime/pure.ts"
 import { LOWER_CASE_RUNS, UPPER_CASE_RUNS } from "./case-mappings.ts"
-import { type Overload, type ScalarFunction, asBuffer, native } from "./function.ts"
+import { type Overload, type ScalarFunction, native } from "./function.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 export function textFunctions(): [string, readonly Overload[]][] {
   return [["lower", [caseFunction("lower", LOWER_CASE_RUNS)]], ["upper", [caseFunction("upper", UPPER_CASE_RUNS)]]]

@@ -3,7 +3,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { type FunctionArgument, type Overload, asBuffer, scalar } from "./function.ts"
+import { type FunctionArgument, type Overload, scalar } from "./function.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 type Similarity = (a: readonly number[], b: readonly number[]) => number
 

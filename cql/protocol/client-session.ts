@@ -2,7 +2,7 @@
 // system_views.clients.
 import type { Encryption } from "../../runtime/byte-listener.ts"
 import type { ClientState } from "../request.ts"
-import type { KnownRole } from "../roles/known-roles.ts"
+import type { KnownRole } from "../permissions/known-roles.ts"
 
 export class ClientSession implements ClientState {
   readonly remote: string

@@ -6,8 +6,8 @@ import type { Plan, WritePlan } from "../plan.ts"
 import { bareColumns } from "../select/select-having.ts"
 import { ConditionalPlan } from "../writes/cas-plan.ts"
 import { ModificationPlan } from "../writes/write-plan.ts"
-import type { Needs, TableNeed } from "./need.ts"
-import { functionResource } from "./resources.ts"
+import type { Needs, TableNeed } from "../permissions/need.ts"
+import { functionResource } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
 /** Drivers read these before they know anything; everybody who has logged in may. */

@@ -5,10 +5,10 @@ import type { Schema } from "../../data/schema.ts"
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import type { Resource } from "../language/ast-roles.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
-import { resolveType } from "../schema/types.ts"
+import { resolveType } from "../values/types.ts"
 import {
   ALL_KEYSPACES, ALL_ROLES, allFunctionsResource, allTablesResource, functionResource, keyspaceResource, resourceText, roleResource, tableResource,
-} from "./resources.ts"
+} from "../permissions/resources.ts"
 
 export interface ResourceContext {
   readonly roles: RolesDescriptor

@@ -8,9 +8,9 @@ import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type {
   AlterRoleStatement, CreateRoleStatement, DropRoleStatement, GrantPermissionsStatement, GrantRoleStatement, IdentityStatement, RevokeRoleStatement, RoleOptions,
 } from "../language/ast-roles.ts"
-import type { KnownRole } from "./known-roles.ts"
+import type { KnownRole } from "../permissions/known-roles.ts"
 import { passwordRefusal } from "./password-rules.ts"
-import { ALL_ROLES, applicablePermissions, resourceText, roleResource } from "./resources.ts"
+import { ALL_ROLES, applicablePermissions, resourceText, roleResource } from "../permissions/resources.ts"
 import { existingResource } from "./resolve-resource.ts"
 
 export type RoleChange =

@@ -9,8 +9,8 @@ import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchange
 import { alteredOptions, refuseCdcOfView } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
-import { checkNoViewsOn, partsOf, storedParts } from "../views/view-dependencies.ts"
-import { checkAlteredRules } from "../views/view-rules.ts"
+import { checkNoViewsOn, partsOf, storedParts } from "./view-dependencies.ts"
+import { checkAlteredRules } from "./view-rules.ts"
 
 export function alterView(statement: AlterViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, session)

@@ -13,11 +13,11 @@ import { checkClusteringOrder, checkColumnName } from "./columns.ts"
 import {
   changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, typeScope, unchanged, withKeyspace, withTables, writtenName,
 } from "./edit.ts"
-import { compactColumns } from "./compact.ts"
-import { isReversedClass } from "./custom-types.ts"
-import { checkMasksEnabled, withMask } from "./masks.ts"
+import { compactColumns } from "../writes/compact.ts"
+import { isReversedClass } from "../values/custom-types.ts"
+import { checkMasksEnabled, withMask } from "../terms/masks.ts"
 import { newOptions } from "./options.ts"
-import { isCounter, referencesDuration, resolveType } from "./types.ts"
+import { isCounter, referencesDuration, resolveType } from "../values/types.ts"
 
 export function createTable(statement: CreateTableStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.table, session)

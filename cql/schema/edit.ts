@@ -5,7 +5,7 @@ import { AlreadyExistsError, ConfigurationError, ERROR_CODE, InvalidRequestError
 import type { TableName } from "../language/ast-dml.ts"
 import type { SchemaOutcome } from "../plan.ts"
 import type { SchemaEvent } from "../request.ts"
-import { type TypeScope, checkPartCount } from "./types.ts"
+import { type TypeScope, checkPartCount } from "../values/types.ts"
 
 const VALID_NAME = /^\w+$/
 const MAX_KEYSPACE_LENGTH = 48

@@ -11,9 +11,9 @@ import type { SchemaOutcome, SchemaPlan } from "../plan.ts"
 import { ScriptError, type ScriptHost, type ScriptLanguage } from "../scripts/script-host.ts"
 import { checkNameSize } from "./columns.ts"
 import { findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace } from "./edit.ts"
-import { tablesMaskedBy } from "./masks.ts"
-import { resolveType, typeNodeText } from "./types.ts"
-import { testType } from "../statements/value-compatibility.ts"
+import { tablesMaskedBy } from "../terms/masks.ts"
+import { resolveType, typeNodeText } from "../values/types.ts"
+import { testType } from "../terms/value-compatibility.ts"
 
 type Transform = SchemaPlan["transform"]
 type UserFunction = FunctionDescriptor | AggregateDescriptor

@@ -3,7 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { directParts } from "./types.ts"
+import { directParts } from "../values/types.ts"
 
 const MAX_NEW_PARTS = 70_000
 /** Types are walked recursively. The parser limits one type to this depth, but user types can nest without end. */

@@ -4,7 +4,8 @@ import { indexTermType, isStorageAttached } from "../../data/index-table.ts"
 import type { ColumnDescriptor, IndexPart, TableDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
-import { indexTargetText } from "../describe/create-text-indexes.ts"
+import { indexTargetText } from "./create-text-indexes.ts"
+import { isFloatVector } from "../values/types.ts"
 
 export interface Target {
   readonly column: ColumnDescriptor
@@ -26,10 +27,6 @@ export const VECTOR_INDEX_WARNING = [
   " * Consistency level higher than ONE/LOCAL_ONE.", " * Paging.", " * No LIMIT clauses.", " * PER PARTITION LIMIT clauses.", " * GROUP BY clauses.",
   " * Aggregation functions.", " * Filters on columns without a SAI index.",
 ].join("\n")
-
-export function isFloatVector(type: CqlType): boolean {
-  return type.kind === "vector" && type.element.kind === "native" && type.element.name === "float"
-}
 
 /** Throws InvalidRequestError and ConfigurationError. */
 export function checkStorageAttached(targets: readonly Target[], table: TableDescriptor, options: Readonly<Record<string, string>>): void {

@@ -7,12 +7,12 @@ import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import type { CreateIndexStatement, DropIndexStatement, IndexTarget } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { SASI_CLASS } from "../../data/sasi-index.ts"
-import { undefinedColumn } from "../statements/find-table.ts"
+import { undefinedColumn } from "../terms/find-table.ts"
 import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables } from "./edit.ts"
-import { type Target, VECTOR_INDEX_WARNING, checkStorageAttached, isFloatVector } from "./index-options.ts"
+import { type Target, VECTOR_INDEX_WARNING, checkStorageAttached } from "./index-options.ts"
 import { Properties } from "./properties.ts"
 import { SASI_WARNING, checkSasi } from "./sasi-options.ts"
-import { isCounter, referencesDuration } from "./types.ts"
+import { isCounter, isFloatVector, referencesDuration } from "../values/types.ts"
 
 type Transform = SchemaPlan["transform"]
 

@@ -4,7 +4,7 @@ import { SASI_ANALYZERS, type SasiOptions, isAnalyzed, isTrue } from "../../data
 import { sasiIndex, sasiMode } from "../../data/sasi-index.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { ConfigurationError } from "../errors.ts"
-import { indexTargetText } from "../describe/create-text-indexes.ts"
+import { indexTargetText } from "./create-text-indexes.ts"
 import type { Target } from "./index-options.ts"
 
 export const SASI_WARNING = "SASI indexes are experimental and are not recommended for production use."

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest"
 import { typeName } from "../../data/types/type-name.ts"
-import { maskText } from "./masks.ts"
-import { SchemaSandbox } from "./sandbox.ts"
+import { maskText } from "../terms/masks.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
 
 let sandbox: SchemaSandbox
 beforeEach(() => {

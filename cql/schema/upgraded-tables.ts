@@ -3,7 +3,7 @@
 import type { CqlType } from "../../data/cql-type.ts"
 import type { SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
-import { directParts } from "./types.ts"
+import { directParts } from "../values/types.ts"
 
 /** `next` with the marks that its changes from `before` allow. REQUIRES: every node is upgraded. */
 export function withUpgradedTables(before: SchemaDescriptor, next: SchemaDescriptor): SchemaDescriptor {

@@ -9,8 +9,8 @@ import type { AlterTypeStatement, CreateTypeStatement, DropTypeStatement, TypeFi
 import type { SchemaPlan } from "../plan.ts"
 import { checkNameSize } from "./columns.ts"
 import { changed, checkModifiable, findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace, withType } from "./edit.ts"
-import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "./types.ts"
-import { checkTypeChange } from "../views/view-dependencies.ts"
+import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "../values/types.ts"
+import { checkTypeChange } from "./view-dependencies.ts"
 
 type Transform = SchemaPlan["transform"]
 type Field = TypeDescriptor["fields"][number]

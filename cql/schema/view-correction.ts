@@ -3,8 +3,8 @@ import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-schema.ts"
-import { columnNode, columnsIn, selectorName, selectorOf } from "../views/expression-tree.ts"
-import { rowKeyOf } from "../views/view-source.ts"
+import { columnNode, columnsIn, selectorName, selectorOf } from "../select/expression-tree.ts"
+import { rowKeyOf } from "./view-source.ts"
 
 /** The same view with the whole key of its base in its key, each column once, the key selected, and no static columns. It may be wrong in other ways. */
 export function correctedView(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {

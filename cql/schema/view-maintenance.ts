@@ -5,7 +5,7 @@ import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { ConfigurationError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { Property } from "../language/ast-schema.ts"
-import { durationMs } from "../statements/duration-text.ts"
+import { durationMs } from "../values/duration-text.ts"
 import { Properties } from "./properties.ts"
 
 const NAMES: ReadonlySet<string> = new Set(["synchronous_updates", "refresh", "max_staleness", "build", "query_rewrite"])

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest"
 import { HIDDEN_NAME_PREFIX } from "./columns.ts"
-import { SchemaSandbox } from "./sandbox.ts"
+import { SchemaSandbox } from "./testing-schema.ts"
 
 let sandbox: SchemaSandbox
 beforeEach(() => {

@@ -14,7 +14,7 @@
 import type { QuickJSContext, QuickJSHandle, QuickJSWASMModule } from "quickjs-emscripten-core"
 import { pushAll } from "../../data/arrays.ts"
 import { typeName } from "../../data/types/type-name.ts"
-import { Buffer, assert } from "../../runtime/pure.ts"
+import { type Buffer, assert } from "../../runtime/pure.ts"
 import { JAVA_RUNTIME } from "../java/runtime.ts"
 import { JavaError, type JavaParser } from "../java/syntax.ts"
 import { describeFunction, translateJava } from "../java/translate.ts"
@@ -22,6 +22,7 @@ import { type BudgetDeps, CallBudget, EngineStopped } from "./call-budget.ts"
 import { PRELUDE } from "./prelude.ts"
 import { type Script, type ScriptDefinition, ScriptError, type ScriptHost, type ScriptLanguage, type ScriptLimits } from "./script-host.ts"
 import { type Shape, type Wire, WireError, fromWire, isPlain, shapeOf, toWire } from "./wire.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 const STACK_BYTES = 256 * 1024
 const MAX_KEPT = 256
@@ -274,8 +275,4 @@ const isEncoded = (shape: Shape): boolean => ENCODED.has(typeof shape === "strin
 function parsed(result: unknown, shape: Shape): Wire {
   assert(result === null || typeof result === "string" || typeof result === "number" || typeof result === "boolean", "the prelude gives plain results")
   return typeof result === "string" && isEncoded(shape) ? (JSON.parse(result) as Wire) : result
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -2,7 +2,7 @@
 import { afterEach, expect, test, vi } from "vitest"
 import { nativeType } from "../../data/types/type-name.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
-import { SelectSandbox } from "./select-sandbox.ts"
+import { SelectSandbox } from "./testing-select.ts"
 
 const SIZE = 500
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, index) => index)

@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import { Pace } from "./pace.ts"
-import { SelectSandbox } from "./select-sandbox.ts"
+import { SelectSandbox } from "./testing-select.ts"
 
 /** Rows of each command while every row takes so long. */
 function commands(count: number, microsPerRow: (row: number) => number): number[] {

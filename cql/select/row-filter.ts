@@ -8,9 +8,10 @@ import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
 import type { CollectionCondition, Limit, Restriction } from "./select-restriction.ts"
-import { type CompiledTerm, UNSET } from "../statements/term.ts"
+import { type CompiledTerm, UNSET } from "../terms/term.ts"
 import { likeTest } from "./select-like.ts"
 import { SortedTuples } from "./sorted-tuples.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** Values by slot, wherever they lie: a RowReader, say. */
 export interface SlotValues {
@@ -80,10 +81,6 @@ function compileAnalyzed(restriction: Extract<Restriction, { kind: "eq" }>, slot
       return compare(found, 0, found.length, wanted, 0, wanted.length) === 0
     }
   }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 interface BoundLimit {

@@ -11,12 +11,12 @@ import { type Buffer, assert } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Ordering, SelectStatement } from "../language/ast-dml.ts"
 import type { BoundValues } from "../request.ts"
-import { compileTerm } from "../statements/compile-term.ts"
+import { compileTerm } from "../terms/compile-term.ts"
 import { filterValue } from "./row-filter.ts"
-import { isFloatVector } from "../schema/index-options.ts"
 import { vectorIndex } from "./select-index.ts"
 import { columnNamed } from "./select-restriction.ts"
-import { type CompiledTerm, type TermContext, columnReceiver } from "../statements/term.ts"
+import { type CompiledTerm, type TermContext, columnReceiver } from "../terms/term.ts"
+import { isFloatVector } from "../values/types.ts"
 
 const MAX_LIMIT = 1000
 

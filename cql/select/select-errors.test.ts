@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { RequestError } from "../errors.ts"
-import { SelectSandbox } from "./select-sandbox.ts"
+import { SelectSandbox } from "./testing-select.ts"
 
 const box = new SelectSandbox()
 box.run("CREATE TABLE t (k int, c1 int, c2 int, c3 int, s int static, v int, w int, m map<int, int>, l list<int>, PRIMARY KEY (k, c1, c2, c3))")

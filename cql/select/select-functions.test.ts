@@ -4,7 +4,7 @@ import type { CqlValue } from "../../data/types/operations.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { NOW_SECONDS, SelectSandbox } from "./select-sandbox.ts"
+import { NOW_SECONDS, SelectSandbox } from "./testing-select.ts"
 
 let box: SelectSandbox
 

@@ -4,7 +4,7 @@
 // A group's other columns are those of its first row, which is copied. In a view with groups that is the first row in
 // clustering order, so that a group has one spelling in both directions.
 import { Buffer } from "../../runtime/pure.ts"
-import type { ByteWriter } from "../../data/bytes.ts"
+import { type ByteWriter, asBuffer } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
 import type { Cell } from "../../data/row.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
@@ -12,7 +12,6 @@ import type { TableSchema } from "../../data/schema.ts"
 import { showsWrittenKey } from "../../data/view-groups.ts"
 import type { BoundValues } from "../request.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
-import { asBuffer } from "../functions/function.ts"
 import type { RowPredicate, SlotValues } from "./row-filter.ts"
 import { type AcrossGroups, type GroupCollector, groupCollector } from "./select-across-groups.ts"
 import type { GroupFilter, Grouping, SelectDefinition } from "./select-definition.ts"

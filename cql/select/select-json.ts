@@ -1,8 +1,8 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { nativeType } from "../../data/types/type-name.ts"
-import { asBuffer } from "../functions/function.ts"
-import { jsonName, jsonText } from "../functions/value-text.ts"
+import { jsonName, jsonText } from "../values/value-text.ts"
 import type { Expression } from "./select-expression.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** SELECT JSON: one column with all the others as a JSON object. */
 export function jsonRow(columns: readonly { readonly expression: Expression; readonly name: string }[]): Expression {

@@ -12,9 +12,9 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import type { BoundValues } from "../request.ts"
-import { compileTerm } from "../statements/compile-term.ts"
-import { type TermContext, UNSET, columnReceiver } from "../statements/term.ts"
-import { termText } from "../statements/term-text.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
+import { termText } from "../terms/term-text.ts"
 import { type LikeRestriction, type SasiIndexSchema, checkRestrictable, columnNamed } from "./select-restriction.ts"
 
 interface BoundPattern {

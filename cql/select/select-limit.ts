@@ -2,7 +2,7 @@
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
-import { type CompiledTerm, UNSET } from "../statements/term.ts"
+import { type CompiledTerm, UNSET } from "../terms/term.ts"
 
 /** `noun` names the limit in errors. Throws InvalidRequestError. */
 export function boundLimit(term: CompiledTerm | null, noun: string, values: BoundValues): number {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import type { Select } from "../plan.ts"
-import { NOW_SECONDS, SelectSandbox } from "./select-sandbox.ts"
+import { NOW_SECONDS, SelectSandbox } from "./testing-select.ts"
 
 const RUNS = 20
 

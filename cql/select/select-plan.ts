@@ -3,12 +3,12 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { ResultMetadata } from "../metadata.ts"
 import type { DirectSelect, ReadPlan, Rewriting, Select } from "../plan.ts"
 import type { QueryOptions } from "../request.ts"
-import type { BindVariables } from "../statements/bind-variables.ts"
-import { orderValues } from "../statements/bind-variables.ts"
+import type { BindVariables } from "../terms/bind-variables.ts"
+import { orderValues } from "../terms/bind-variables.ts"
 import type { SelectDefinition } from "./select-definition.ts"
 import { DirectRun } from "./select-direct.ts"
 import { SelectRun } from "./select-run.ts"
-import { JoinedSelect } from "../views/join-read.ts"
+import { JoinedSelect } from "./join-read.ts"
 
 /** Runs kept for the next request; more than this are in flight only at the same time. */
 const POOL_SIZE = 256

@@ -11,12 +11,12 @@ import { InvalidRequestError } from "../errors.ts"
 import type { InValues, Relation } from "../language/ast-relations.ts"
 import type { Term } from "../language/ast-terms.ts"
 import type { BoundValues } from "../request.ts"
-import { referencesDuration } from "../schema/types.ts"
-import { compileTerm } from "../statements/compile-term.ts"
-import { undefinedColumn } from "../statements/find-table.ts"
-import { relationText } from "../statements/relation-text.ts"
-import { termText } from "../statements/term-text.ts"
-import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../statements/term.ts"
+import { referencesDuration } from "../values/types.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { undefinedColumn } from "../terms/find-table.ts"
+import { relationText } from "../terms/relation-text.ts"
+import { termText } from "../terms/term-text.ts"
+import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 
 /** One value for each column of a restriction. */
 export type Tuple = readonly Buffer[]

@@ -14,7 +14,7 @@ import { splitPartitionKey } from "../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
 import { FLAG, clusteringEnd, clusteringStart, decodeRow, itemFlags, simpleColumnsAt } from "../../data/row-format.ts"
 import type { ColumnSchema, Evaluator, TableSchema } from "../../data/schema.ts"
-import { evaluatorOf } from "../views/computation.ts"
+import { evaluatorOf } from "./computation.ts"
 import type { RowValues } from "./select-expression.ts"
 import { assembleCollection } from "./select-collections.ts"
 

@@ -10,9 +10,9 @@ import { compareValues } from "../../data/types/type-operations.ts"
 import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
 import { EVERYTHING, type Slice, comparisonSlices, intersectSlices, normalizeSlices, prefixSlice, toClusteringSlice } from "./clustering-slices.ts"
-import { keyTooLong } from "../statements/equal-values.ts"
+import { keyTooLong } from "./equal-values.ts"
 import type { KeyRestriction, TokenRestriction, Tuple } from "./select-restriction.ts"
-import { type CompiledTerm, UNSET } from "../statements/term.ts"
+import { type CompiledTerm, UNSET } from "../terms/term.ts"
 
 const MAX_COMBINATIONS = 25_000
 

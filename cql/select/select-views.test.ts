@@ -7,7 +7,7 @@ import { nativeType } from "../../data/types/type-name.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { projectEntry } from "../../data/view-entry.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { NOW_SECONDS, SelectSandbox } from "./select-sandbox.ts"
+import { NOW_SECONDS, SelectSandbox } from "./testing-select.ts"
 
 let box: SelectSandbox
 const int = (value: number): Buffer => encodeValue(nativeType("int"), value)

@@ -15,7 +15,7 @@ import {
 } from "./select-restriction.ts"
 import { compileLike } from "./select-like.ts"
 import { type IndexUse, type Searchable, chooseIndex, coversAll, indexesFor, isIndexedVector } from "./select-index.ts"
-import type { TermContext } from "../statements/term.ts"
+import type { TermContext } from "../terms/term.ts"
 
 const NEEDS_FILTERING =
   "Cannot execute this query as it might involve data filtering and thus may have unpredictable performance. " +

@@ -5,7 +5,7 @@ import { toBigInt } from "../../data/timestamp.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
-import { SelectSandbox } from "./select-sandbox.ts"
+import { SelectSandbox } from "./testing-select.ts"
 
 let box: SelectSandbox
 

@@ -11,12 +11,12 @@ import { unpackCollection } from "../../data/types/collections.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { asBuffer } from "../functions/function.ts"
 import type { CellAttributeNode, Selectable, Term } from "../language/ast-terms.ts"
 import { fieldIndex, sortByPath } from "./select-collections.ts"
 import type { Expression, Scope } from "./select-expression.ts"
 import { columnNamed } from "./select-restriction.ts"
-import { fieldIndex as indexOfField } from "../statements/field-index.ts"
+import { fieldIndex as indexOfField } from "../values/field-index.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 const MAX_INT = 0x7fffffff
 

@@ -5,10 +5,10 @@ import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { asBuffer } from "../functions/function.ts"
 import type { Expression, Scope } from "./select-expression.ts"
-import { fieldIndex } from "../statements/field-index.ts"
+import { fieldIndex } from "../values/field-index.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** Smaller values are unpacked again by each selector. */
 const SHARED_FROM_BYTES = 256

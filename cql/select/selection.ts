@@ -12,7 +12,7 @@ import type { AggregateCall, Expression } from "./select-expression.ts"
 import { jsonRow } from "./select-json.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { SelectableCompiler } from "./selectable.ts"
-import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../statements/term.ts"
+import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../terms/term.ts"
 
 export interface Selection {
   readonly columns: readonly ColumnSpecification[]

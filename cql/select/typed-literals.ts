@@ -7,11 +7,11 @@ import { packTuple } from "../../data/types/tuples.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { asBuffer } from "../functions/function.ts"
 import type { Selectable, TypeNode } from "../language/ast-terms.ts"
-import { typeNodeText } from "../schema/types.ts"
+import { typeNodeText } from "../values/types.ts"
 import type { Expression, Scope } from "./select-expression.ts"
-import { fieldIndex } from "../statements/field-index.ts"
+import { fieldIndex } from "../values/field-index.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** Compiles a part that is no literal with columns; null: it is of another type. */
 export type CompilePart = (node: Selectable, type: CqlType) => Expression | null

@@ -1,14 +1,14 @@
-// The aggregates of a view's definition: what replicas keep figures of (coordinator/groups), in an order that all nodes agree on.
+// The aggregates of a view's definition: what replicas keep figures of (coordinator/views/aggregates), in an order that all nodes agree on.
 import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
 import { groupDepth } from "../../data/view-groups.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
 import type { GroupCondition, SelectStatement, Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import { parseStored } from "../language/parse.ts"
-import { BindVariables } from "../statements/bind-variables.ts"
-import type { CompileContext } from "../statements/term.ts"
-import { TIMELESS } from "../views/computation.ts"
-import { expressionCql, nodesIn } from "../views/expression-tree.ts"
+import { BindVariables } from "../terms/bind-variables.ts"
+import type { CompileContext } from "../terms/term.ts"
+import { TIMELESS } from "./computation.ts"
+import { expressionCql, nodesIn } from "./expression-tree.ts"
 import { bareColumns, havingOf } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 

@@ -9,7 +9,7 @@ import { encodeValue } from "../../data/types/type-operations.ts"
 import { entryVisible, projectEntry } from "../../data/view-entry.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
 import type { Buffer } from "../../runtime/pure.ts"
-import { NOW_SECONDS, SelectSandbox } from "./select-sandbox.ts"
+import { NOW_SECONDS, SelectSandbox } from "./testing-select.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
 
 const box = new SelectSandbox()

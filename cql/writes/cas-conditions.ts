@@ -13,12 +13,12 @@ import { InvalidRequestError } from "../errors.ts"
 import type { ComparisonOperator, Condition, InValues } from "../language/ast-relations.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BoundValues } from "../request.ts"
-import { compileTerm } from "../statements/compile-term.ts"
+import { compileTerm } from "../terms/compile-term.ts"
 import type { ExistingRow } from "./existing-rows.ts"
-import { referencesDuration } from "../schema/types.ts"
-import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoReceiver } from "../statements/term.ts"
+import { referencesDuration } from "../values/types.ts"
+import { type CompiledTerm, type TermContext, UNSET, columnReceiver, pseudoReceiver } from "../terms/term.ts"
 import { findColumn, isKeyColumn } from "./write-table.ts"
-import { fieldIndex } from "../statements/field-index.ts"
+import { fieldIndex } from "../values/field-index.ts"
 
 type RowTest = (row: ExistingRow | null) => boolean
 

@@ -2,7 +2,7 @@
 import { countBytes, countOf } from "../../data/counters.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
-import { type CompiledTerm, UNSET } from "../statements/term.ts"
+import { type CompiledTerm, UNSET } from "../terms/term.ts"
 import type { Operation } from "./write-operation.ts"
 
 const MIN_COUNT = -(2n ** 63n)

@@ -8,9 +8,9 @@ import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Term } from "../language/ast-terms.ts"
 import type { ColumnSpecification } from "../metadata.ts"
-import { compileTerm } from "../statements/compile-term.ts"
+import { compileTerm } from "../terms/compile-term.ts"
 import type { ExistingCells } from "./existing-rows.ts"
-import { type CompiledTerm, type TermContext, UNSET, pseudoReceiver } from "../statements/term.ts"
+import { type CompiledTerm, type TermContext, UNSET, pseudoReceiver } from "../terms/term.ts"
 import type { Operation } from "./write-operation.ts"
 
 /** `list[index] = value`. */

@@ -8,8 +8,8 @@ import { InvalidRequestError } from "../errors.ts"
 import type { UsingClause } from "../language/ast-dml.ts"
 import type { EncodeContext, ListPaths } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
-import { compileTerm } from "../statements/compile-term.ts"
-import { type CompiledTerm, type TermContext, UNSET } from "../statements/term.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { type CompiledTerm, type TermContext, UNSET } from "../terms/term.ts"
 
 /** 20 years. */
 const MAX_TTL_SECONDS = 630_720_000

@@ -2,7 +2,7 @@ import type { ColumnSchema } from "../../data/schema.ts"
 import type { BoundValues } from "../request.ts"
 import type { ExistingCells } from "./existing-rows.ts"
 import type { RowDraft } from "./row-draft.ts"
-import type { CompiledTerm } from "../statements/term.ts"
+import type { CompiledTerm } from "../terms/term.ts"
 
 /** What one assignment, or one deletion of a column, does to a row. */
 export interface Operation {

@@ -2,8 +2,8 @@
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
-import { findTable, undefinedColumn } from "../statements/find-table.ts"
-import type { CompileContext } from "../statements/term.ts"
+import { findTable, undefinedColumn } from "../terms/find-table.ts"
+import type { CompileContext } from "../terms/term.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
 /** Keyspaces that only the node itself writes. */

@@ -3,9 +3,9 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { type KeyRestriction, type Restriction, requiredValue } from "../select/select-restriction.ts"
-import { mayLackClusterings } from "../schema/compact.ts"
+import { mayLackClusterings } from "./compact.ts"
 import { compileWhere } from "../select/select-where.ts"
-import type { CompiledTerm, TermContext } from "../statements/term.ts"
+import type { CompiledTerm, TermContext } from "../terms/term.ts"
 
 /** Which rows a statement writes. */
 export interface WriteTarget {

@@ -22,9 +22,9 @@ import { parseStatement } from "../language/parse.ts"
 import type { ColumnSpecification } from "../metadata.ts"
 import type { BatchPlan, EncodeContext, Prepared, WritePlan } from "../plan.ts"
 import type { BoundValues } from "../request.ts"
-import { BindVariables, NO_VALUES } from "../statements/bind-variables.ts"
-import { compileTerm } from "../statements/compile-term.ts"
-import { SchemaSandbox } from "../schema/sandbox.ts"
+import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { SchemaSandbox } from "../schema/testing-schema.ts"
 import { ModificationPlan } from "./write-plan.ts"
 
 const FILE = new URL("testdata/writes.txt", import.meta.url)

@@ -4,9 +4,10 @@ import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { Move, MoveChange } from "../../coordinator/cluster/move.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import { type MemberParts, blockersOf, stateOf } from "./member-operations.ts"
+import { type MemberParts, blockersOf } from "./member-operations.ts"
 import { moveName } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
+import { stateOf } from "../members/member-state.ts"
 
 /** A node whose disk is full can send the abort to the leader, but cannot store and confirm it. */
 const CONFIRM_TIMEOUT_MS = 30_000

@@ -1,6 +1,6 @@
 // Admin HTTP: /ready (200 once clients are served), /health (a JSON object), /metrics (for Prometheus), POST /operations/VERB (operations.ts), and on
 // nodes started for testing PUT /faults (faults/node-faults.ts), POST /fault (faults/query-faults.ts), GET /watch and
-// /replicas (page/node-watch.ts), and a page at / (page/page-http.ts).
+// /replicas (admin/node-watch.ts), and a page at / (admin/page-http.ts).
 import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
 import { hostname } from "node:os"
@@ -9,9 +9,9 @@ import { pipeline } from "node:stream/promises"
 import { setImmediate } from "node:timers/promises"
 import type { IncomingMessage, Server, ServerResponse } from "node:http"
 import { createServer } from "../../runtime/real/http.ts"
-import type { Log } from "../log.ts"
-import type { KeyPlace, NodeWatch } from "../page/node-watch.ts"
-import { answerPage } from "../page/page-http.ts"
+import type { Log } from "../support/log.ts"
+import type { KeyPlace, NodeWatch } from "./node-watch.ts"
+import { answerPage } from "./page-http.ts"
 import { loggedActivity } from "../system-tables/activity-rows.ts"
 import { SnapshotError } from "../../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
@@ -45,7 +45,7 @@ export interface AdminState {
   /** Null on nodes that were not started for testing. */
   readonly testing: TestingState | null
   readonly operations: OperationParts
-  /** The operations of controls/controls.ts; null: there is no such one. */
+  /** The operations of admin/controls.ts; null: there is no such one. */
   control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null>
   metrics(): Iterable<string>
 }

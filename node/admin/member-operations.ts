@@ -13,6 +13,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { ClockSkew } from "../members/clock-skew.ts"
 import { waitForMove } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
+import { stateOf } from "../members/member-state.ts"
 
 export { OperationError, UsageError }
 
@@ -78,11 +79,6 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
     clockSkewMs: isAlive(node.node) ? (clockSkew?.skewMs(node.node) ?? null) : null,
     isClockSkewed: isAlive(node.node) && clockSkew?.isSkewed(node.node) === true,
   }))
-}
-
-export function stateOf({ state, tokens, nextTokens }: NodeDescriptor): NodeDescriptor["state"] | "moving" {
-  if (nextTokens === undefined) return state
-  return tokens.length === 0 ? "joining" : "moving"
 }
 
 /** Addresses of the nodes that are down while a move waits for them. */

@@ -1,19 +1,17 @@
 // What an operator asks of one node, through the admin port: POST /operations/<verb>?name=value, answered with JSON. The
 // command line's nodetool is its client. Verbs carry nodetool's names.
-import { tableElement } from "../../cql/describe/describe-elements.ts"
-import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
+import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
 import { type RepairParts, beginRepair, repairProgress } from "./repair-operations.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
 import { type SnapshotInfo, checkSnapshotName } from "../../storage/directory/snapshots.ts"
-import type { SnapshotTable } from "../../storage/store-operations.ts"
-import { CLUSTER_REPORTS } from "../reports/cluster-reports.ts"
-import { NODE_REPORTS } from "../reports/node-reports.ts"
-import type { ReportParts } from "../reports/report-parts.ts"
-import { TABLE_REPORTS } from "../reports/table-reports.ts"
-import { VIEW_OPERATIONS, type ViewParts } from "../views/view-operations.ts"
-import { isHiddenView } from "../../data/shown-table.ts"
+import { CLUSTER_REPORTS } from "./cluster-reports.ts"
+import { NODE_REPORTS } from "./node-reports.ts"
+import type { ReportParts } from "./report-parts.ts"
+import { TABLE_REPORTS } from "./table-reports.ts"
+import { VIEW_OPERATIONS, type ViewParts } from "./view-operations.ts"
+import { snapshotTable } from "../wiring/auto-snapshot.ts"
 
 export interface OperationParts extends ReportParts, RepairParts, ViewParts {
   readonly members: MemberParts
@@ -86,12 +84,6 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     })
     return { table: nameOf(table), ...result }
   },
-}
-
-/** A table as a snapshot is told of it. */
-export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable {
-  const keyspace = schema.keyspaces.get(table.keyspace)
-  return { id: table.id, createStatement: keyspace === undefined || isHiddenView(table) ? null : tableElement(keyspace, table).text(true) }
 }
 
 /** The tables named, `keyspace` alone: all of it, neither: all of the user's. */

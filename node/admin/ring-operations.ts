@@ -1,6 +1,6 @@
 // The admin port's operations on members and their ranges. They are part of the table in operations.ts.
-import { ringTokens } from "../reports/cluster-reports.ts"
-import type { ReportParts } from "../reports/report-parts.ts"
+import { ringTokens } from "./cluster-reports.ts"
+import type { ReportParts } from "./report-parts.ts"
 import {
   abortBootstrap, abortDecommission, abortMove, abortMovement, abortRebuild, abortRemoval, abortReplication,
 } from "./abort-operations.ts"

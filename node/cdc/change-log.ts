@@ -13,7 +13,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { type AppendFile, type Disk, DiskError } from "../../runtime/disk.ts"
 import { Buffer, type Maybe } from "../../runtime/pure.ts"
 import { syncDirectory } from "../../storage/directory/sync-files.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 import type { StorageSettings } from "../settings/storage-settings.ts"
 import { CHANGES_FOLDER, RECORD, encodeRecord, segmentPath, segmentsAmong } from "./change-segment.ts"
 

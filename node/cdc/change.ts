@@ -1,6 +1,6 @@
 // A captured change as consumers get it: plain JSON. Values are as SELECT JSON shows them, but bigint, varint, decimal and counter
 // are text, since a double cannot hold them.
-import { jsonText } from "../../cql/functions/value-text.ts"
+import { jsonText } from "../../cql/values/value-text.ts"
 import { countOf, isCounterColumn } from "../../data/counters.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { PartitionUpdate } from "../../data/decode-mutation.ts"

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import type { FaultsByAddress } from "../../runtime/real/link-faults.ts"
-import { FaultSwitch } from "./fault-switch.ts"
+import { FaultSwitch } from "../process/fault-switch.ts"
 
 function setUp() {
   const peers = new Map([[2, { address: "10.0.0.2", port: 7000 }]])

@@ -9,7 +9,7 @@ import { highOf, lowOf } from "../../data/timestamp.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { LANE } from "../../runtime/network.ts"
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 
 /** A skew from this size on is logged, and shown by nodetool status. */
 export const SKEW_WARNING_MS = 2000

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import { SchemaSandbox } from "../../cql/schema/sandbox.ts"
+import { SchemaSandbox } from "../../cql/schema/testing-schema.ts"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
 import { ScriptSandbox } from "../../cql/scripts/sandbox.ts"

@@ -15,9 +15,9 @@
 import type { NodeNetwork } from "../../runtime/network.ts"
 import { decodeControl, encodeControl } from "../metadata/control-message.ts"
 import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
-import type { Identity } from "./identity.ts"
+import type { Identity } from "../support/identity.ts"
 import { type JoinAnswer, askToJoin, readQuestion } from "./join.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 import { JoinRefusedError, type Membership, beginCluster, isFirstSeed, isOwnAddress, writeMembership } from "./membership.ts"
 import type { NodePorts } from "../ports.ts"
 

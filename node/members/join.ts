@@ -26,7 +26,7 @@ import { type ControlMessage, decodeControl, encodeControl } from "../metadata/c
 import type { Admission } from "./admission.ts"
 import { askByAddress } from "./ask-by-address.ts"
 import type { Heartbeats } from "./heartbeats.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 import { type Witness, memberAnswer } from "./member-question.ts"
 import { type Membership, describeSelf, isFirstSeed } from "./membership.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"

@@ -6,10 +6,10 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { parseEndpoint } from "../settings/config.ts"
 import { schemaEvents, topologyEvents } from "./events.ts"
-import { createLog } from "../log.ts"
+import { createLog } from "../support/log.ts"
 import { beginCluster, isFirstSeed, readMembership } from "./membership.ts"
 import { buildSnapshot } from "../../coordinator/cluster/snapshot.ts"
-import { readStateFile } from "../state-file.ts"
+import { readStateFile } from "../support/state-file.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../settings/storage-settings.ts"
 
 const lines: string[] = []

@@ -10,7 +10,7 @@ import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import { LogFile } from "../raft/log-file.ts"
 import { DEFAULTS, type NodeConfig, parseEndpoint } from "../settings/config.ts"
-import { readStateFile, writeStateFile } from "../state-file.ts"
+import { readStateFile, writeStateFile } from "../support/state-file.ts"
 
 /** What a node keeps of its membership, besides the metadata itself. */
 export interface Membership {

@@ -1,7 +1,7 @@
 // Decides from a peer's hello whether its data directory may be used.
 import { longestAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 import { haveDiverged } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Absences } from "./absences.ts"

@@ -8,8 +8,8 @@
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
-import type { Identity } from "./identity.ts"
-import { isStateFile, makeDurableDirectory, readStateFile, syncDirectory, writeStateFile } from "../state-file.ts"
+import type { Identity } from "../support/identity.ts"
+import { isStateFile, makeDurableDirectory, readStateFile, syncDirectory, writeStateFile } from "../support/state-file.ts"
 
 const NOTE = "superseded"
 /** What belongs to the host id, with all state files. The rest stays: logs, captured changes, an operator's files. */

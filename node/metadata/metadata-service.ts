@@ -156,7 +156,7 @@ export class MetadataService implements ClusterMetadata {
     return history
   }
 
-  /** See recovery/force-recovery.ts. */
+  /** See admin/force-recovery.ts. */
   forceLeadership(lost: readonly number[]): void {
     this.#replica.forceLeadership(lost)
   }

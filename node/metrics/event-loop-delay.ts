@@ -1,7 +1,7 @@
 // How long everything waits for the event loop: a timer that comes with every beat notes how late its turn ends.
 import { LatencyHistogram } from "../../coordinator/requests/latency-histogram.ts"
 import { BEAT_MS, type Clock } from "../../runtime/clock.ts"
-import { Ticker } from "../ticker.ts"
+import { Ticker } from "../support/ticker.ts"
 
 export class EventLoopDelay {
   /** Microseconds. */

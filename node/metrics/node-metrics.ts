@@ -10,7 +10,7 @@ import { droppedMessagesRows } from "../system-tables/internode-rows.ts"
 import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
 import type { SystemRow } from "../system-tables/virtual-rows.ts"
 import { type Family, type Labels, type Sample, metricsPieces, quantiles } from "./exposition.ts"
-import { viewStatusFamilies } from "../views/view-metrics.ts"
+import { viewStatusFamilies } from "./view-metrics.ts"
 
 const MICROS_PER_SECOND = 1_000_000
 const OPERATIONS = [["read", OPERATION.read], ["range_slice", OPERATION.scan], ["write", OPERATION.write]] as const

@@ -9,7 +9,7 @@
 import { appendFileSync, closeSync, openSync } from "node:fs"
 import type { Audit, AuditCategory } from "../../coordinator/statements/audit.ts"
 import { abridged, withoutPasswords } from "../../cql/language/redaction.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 
 /** Of names and literals. */
 const MAX_CHARACTERS = 1000

@@ -18,7 +18,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { Jobs } from "../../runtime/jobs.ts"
 import { Buffer, assert, digest } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
-import type { Log } from "../log.ts"
+import type { Log } from "../support/log.ts"
 import { SUPERUSER, type SecuritySettings } from "../settings/security-settings.ts"
 import { LoginThrottle } from "./login-throttle.ts"
 

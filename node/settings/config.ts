@@ -7,7 +7,7 @@ import { DEFAULT_SLOW_QUERY_MS } from "../../coordinator/requests/slow-queries.t
 import type { GuardrailSettings } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS, type ScriptLimits } from "../../cql/scripts/script-host.ts"
 import { availableMemory } from "./memory.ts"
-import { ownVersion } from "../own-version.ts"
+import { ownVersion } from "../support/own-version.ts"
 import { OPEN, type SecuritySettings, securitySettingRows } from "./security-settings.ts"
 import { DEFAULT_STORAGE_SETTINGS, type StorageSettings, storageSettingRows } from "./storage-settings.ts"
 

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect, test } from "vitest"
-import { encryptionSettings, secretOf } from "../security/encryption-settings.ts"
+import { encryptionSettings, secretOf } from "./encryption-settings.ts"
 import { securitySettings } from "./security-settings.ts"
 
 const WORDS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander"
 import type { NetworkRules } from "../../coordinator/statements/access.ts"
 import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
-import { type EncryptionSettings, encryptionSettings, secretOf } from "../security/encryption-settings.ts"
+import { type EncryptionSettings, encryptionSettings, secretOf } from "./encryption-settings.ts"
 
 export interface SecuritySettings extends NetworkRules {
   /** PasswordAuthenticator. Without it nobody logs in, and everybody may do everything. */

@@ -1,6 +1,6 @@
 // The tables of system_auth: roles are part of the cluster metadata (docs/decisions/0037-roles.md), and are shown here as Cassandra keeps them.
 import type { RolesDescriptor } from "../../data/roles.ts"
-import { roleResource } from "../../cql/roles/resources.ts"
+import { roleResource } from "../../cql/permissions/resources.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
 export type AuthRows = (descriptor: RolesDescriptor) => SystemRow[]

@@ -2,7 +2,7 @@
 // exists in this database, or nobody is using it yet.
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
-import type { ViewJobs } from "../../coordinator/view-jobs/view-jobs.ts"
+import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { ownReadCommand } from "../../data/read-command.ts"
 import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"

@@ -1,10 +1,10 @@
 // Rows of system_schema and system_virtual_schema. Virtual keyspaces are described only in the latter, all others only in
 // the former; a view is in `views`, not in `tables`; hidden columns are nowhere.
-import { columnOfNothing, storageFlags } from "../../cql/schema/compact.ts"
+import { columnOfNothing, storageFlags } from "../../cql/writes/compact.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
-import { nativeText } from "../../cql/functions/value-text.ts"
-import { maskArguments } from "../../cql/schema/masks.ts"
-import { indexTargetText } from "../../cql/describe/create-text-indexes.ts"
+import { nativeText } from "../../cql/values/value-text.ts"
+import { maskArguments } from "../../cql/terms/masks.ts"
+import { indexTargetText } from "../../cql/schema/create-text-indexes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackTuple } from "../../data/types/tuples.ts"
 import type { ColumnSchema, KeyspaceSchema, TableOptions, TableSchema } from "../../data/schema.ts"

@@ -5,7 +5,7 @@ import { ACTIVITY_TABLES } from "./activity-tables.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import { BIGINT, BLOB, BOOLEAN, DOUBLE, INET, INT, TEXT, TIMEUUID, frozenMap } from "./system-types.ts"
 import { UNUSED_TABLES } from "./unused-tables.ts"
-import { VIEW_TABLES } from "../views/view-tables.ts"
+import { VIEW_TABLES } from "./view-tables.ts"
 
 const VIRTUAL_SCHEMA: readonly SystemTableDefinition[] = [
   { id: 301, name: "keyspaces", options: { comment: "virtual keyspace definitions" }, partitionKey: { keyspace_name: TEXT } },

@@ -1,4 +1,4 @@
-// Runs the CommonJS scripts of a bundle (node/bundle/) with what V8 compiled of them in an earlier process.
+// Runs the CommonJS scripts of a bundle (cli/packaging/) with what V8 compiled of them in an earlier process.
 //
 // Node.js's compile cache is written before a module runs, and so lacks every function, which V8 compiles when it is first called: a
 // seventh of a node's start. This one is written after the start. Its files lie in the directory of that cache, one for each script:

@@ -1,5 +1,5 @@
 // Types and values as they come over the wire, as text: `map<int, text>` and `{1: 'a'}`.
-import { nativeText } from "../../cql/functions/value-text.ts"
+import { nativeText } from "../../cql/values/value-text.ts"
 import { readString } from "../../cql/protocol/client-side.ts"
 import type { ByteReader } from "../../data/bytes.ts"
 import type { NativeTypeName } from "../../data/cql-type.ts"

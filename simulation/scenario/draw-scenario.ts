@@ -2,7 +2,7 @@
 // a few kinds again and again reach states that an even mix of all does not.
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
-import { Environment, type Knobs } from "../environment.ts"
+import { Environment, type Knobs } from "../cluster/environment.ts"
 import { WORKLOADS } from "../workloads/find-workload.ts"
 import { scenarioText } from "./parse-scenario.ts"
 

@@ -1,7 +1,7 @@
 // Makes a scenario that fails smaller for as long as it fails in the same way: steps are left out, knobs set to calm, waits halved.
 //
 // Any change shifts all later events, so a smaller scenario may need another seed to show the same failure. A few are tried.
-import { CALM_KNOBS, type Knobs } from "../environment.ts"
+import { CALM_KNOBS, type Knobs } from "../cluster/environment.ts"
 import { type Scenario, ScenarioSyntaxError, parseScenario, scenarioText } from "./parse-scenario.ts"
 import { type SimulationResult, simulate } from "./simulate.ts"
 

@@ -9,7 +9,7 @@
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { FAULT_USAGE, duration, parseFault, splitWords } from "../../node/faults/fault-words.ts"
 import { consistencyOf } from "../../node/faults/reply-faults.ts"
-import { CALM_KNOBS, type Knobs, knobsOf } from "../environment.ts"
+import { CALM_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
 import { NODE_VERBS, type NodeVerb } from "../testbeds/testbed.ts"
 
 export interface Statement {

@@ -1,5 +1,5 @@
 // A scenario on processes or containers. The seed decides what clients ask, not what the machine does meanwhile.
-import { Environment } from "../environment.ts"
+import { Environment } from "../cluster/environment.ts"
 import { ContainerTestbed } from "../testbeds/container-testbed.ts"
 import { ProcessTestbed } from "../testbeds/process-testbed.ts"
 import type { Scenario } from "./parse-scenario.ts"

@@ -1,7 +1,7 @@
 // A scenario on the simulator. The same scenario and seed give the same run, event for event.
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
-import { Environment } from "../environment.ts"
-import { drawSizes, withProductionIsolation } from "../shrunken-sizes.ts"
+import { Environment } from "../cluster/environment.ts"
+import { drawSizes, withProductionIsolation } from "../cluster/shrunken-sizes.ts"
 import { SimulatedTestbed } from "../testbeds/simulated-testbed.ts"
 import type { Testbed } from "../testbeds/testbed.ts"
 import type { Scenario } from "./parse-scenario.ts"

@@ -8,9 +8,9 @@ import { randomInt, randomUUID } from "node:crypto"
 import { promisify } from "node:util"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { ClusterFaults, type FaultyNode } from "../../node/faults/cluster-faults.ts"
-import { type Parameters, askNode } from "../../node/nodetool/ask.ts"
+import { type Parameters, askNode } from "../../node/admin/admin-client.ts"
 import { type SocketClient, connect } from "../client/socket-client.ts"
-import type { Knobs } from "../environment.ts"
+import type { Knobs } from "../cluster/environment.ts"
 import { type NodeVerb, REAL_TIME, type Testbed, endFaults, eventually, leaveRing, named } from "./testbed.ts"
 
 class Container implements FaultyNode {

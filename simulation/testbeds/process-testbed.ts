@@ -5,9 +5,9 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import { LocalCluster, canBind } from "../../node/local/local-cluster.ts"
-import { type Parameters, askNode } from "../../node/nodetool/ask.ts"
+import { type Parameters, askNode } from "../../node/admin/admin-client.ts"
 import { type SocketClient, connect } from "../client/socket-client.ts"
-import type { Knobs } from "../environment.ts"
+import type { Knobs } from "../cluster/environment.ts"
 import { type NodeVerb, REAL_TIME, type Testbed, endFaults, leaveRing, named } from "./testbed.ts"
 
 export class ProcessTestbed implements Testbed {

@@ -1,4 +1,4 @@
-// Where the faults of `belvedere fault` strike a simulated node: what node/faults/fault-switch.ts is to a process.
+// Where the faults of `belvedere fault` strike a simulated node: what node/process/fault-switch.ts is to a process.
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { FaultyNode } from "../../node/faults/cluster-faults.ts"
 import { NO_FAULTS, type NodeFaults } from "../../node/faults/node-faults.ts"

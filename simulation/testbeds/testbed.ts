@@ -1,6 +1,6 @@
 // A cluster as a scenario sees it, whatever it is made of: simulated nodes, processes or containers.
 import type { ClusterFaults } from "../../node/faults/cluster-faults.ts"
-import type { Parameters } from "../../node/nodetool/ask.ts"
+import type { Parameters } from "../../node/admin/admin-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
 
 export const NODE_VERBS = [

@@ -3,7 +3,7 @@
 // Law 1: in the end each view is its query, computed from the base table.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
-import { rowDifferences } from "../checkers/same-rows.ts"
+import { rowDifferences } from "./same-rows.ts"
 import { FIRST_TIMESTAMP, type Rows, type Session, type Verdict, type Workload, counted } from "./workload.ts"
 
 const COLUMNS = "p, c, a, b"

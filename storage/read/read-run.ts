@@ -30,6 +30,7 @@ import { PartitionWalk } from "../merge/partition-walk.ts"
 import { isLiveRow } from "../merge/row-merge.ts"
 import { SSTableSource } from "../sstable/sstable-source.ts"
 import type { TableStore } from "../tables/table-store.ts"
+import { asBuffer } from "../../data/bytes.ts"
 
 /** What a partition costs, in rows. */
 const PARTITION = 2
@@ -354,8 +355,4 @@ export function slicesAfter(slices: readonly ClusteringSlice[], after: Uint8Arra
     }
   }
   return left
-}
-
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -1,7 +1,7 @@
 // A slow walk over a token range, a bounded number of rows and bytes at a time. Between two calls nothing is kept open
 // but the place that was reached, so that flushes and compactions go on; each call reads what is there then.
 // The cursor yields to other requests by itself, so a caller may take one step after another.
-import { copyOf } from "../../data/bytes.ts"
+import { asBuffer, copyOf } from "../../data/bytes.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { CursorPosition, RowCursor, RowSink } from "../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -10,7 +10,6 @@ import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-
 import type { TableSchema } from "../../data/schema.ts"
 import { MIN_TOKEN, equalTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
-import { asBuffer } from "./read-run.ts"
 import type { TurnBudget } from "../../runtime/turn-budget.ts"
 
 /** A step ends after `cursorStepBytes` of rows, live or not, however few rows they are. */

@@ -1,0 +1,76 @@
+// `belvedere backup` and `belvedere restore`. Exit codes: 1 for wrong usage, 2 when it could not be done,
+// and those of PARTIAL_EXIT_CODE.
+import { Command } from "commander"
+import { DEFAULTS, parseEndpoint } from "../../node/settings/config.ts"
+import { type Target, UnreachableError, run } from "../../node/admin/admin-client.ts"
+import { sizeText } from "../nodetool/text.ts"
+import { directoryPath } from "../options/path-option.ts"
+import { gapsWarning } from "../../node/admin/backup-gaps.ts"
+import { readManifest } from "../../node/admin/backup-manifest.ts"
+import { statusOf } from "./reachable-nodes.ts"
+import { restoreBackup, verifyViews } from "./restore-backup.ts"
+import { takeBackup } from "./take-backup.ts"
+
+/** A backup that lacks nodes is written, but never exits with 0: a script must not rotate out a complete one for it. */
+const PARTIAL_EXIT_CODE = { nodesMissing: 3, rangesIncomplete: 4 } as const
+
+const EXIT_CODES_HELP = `
+Exit codes:
+  0  the backup is complete
+  1  wrong usage
+  2  no backup was taken
+  3  nodes are down; the backup has every write at QUORUM or LOCAL_QUORUM
+  4  nodes are down; the backup is incomplete in the token ranges that it names`
+
+export async function runBackupCommand(words: readonly string[]): Promise<void> {
+  await commandOf("backup", "copy a whole cluster, as it is at one moment, into a new directory")
+    .option("--hosts <list>", "address:port of the admin ports of all nodes, where they are not the nodes' addresses with one port")
+    .addHelpText("after", EXIT_CODES_HELP)
+    .action((directory: string, options: Target & { hosts?: string }) => run(async () => {
+      const { bytes, heldMs, nodes, gaps } = await takeBackup(await targetsOf(options), directory)
+      const count = gaps === null ? `of ${nodes}` : `from ${nodes} of ${nodes + gaps.missingNodes.length}`
+      const pause = `clients waited for at most ${heldMs} ms`
+      console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${directory}; ${pause}`)
+      if (gaps === null) return
+      process.stderr.write(gapsWarning(gaps))
+      process.exitCode = PARTIAL_EXIT_CODE[gaps.incompleteRanges.length === 0 ? "nodesMissing" : "rangesIncomplete"]
+    }))
+    .parseAsync(words, { from: "user" })
+}
+
+export async function runRestoreCommand(words: readonly string[]): Promise<void> {
+  await commandOf("restore", "bring a backup into a new cluster of any size")
+    .option("--replication-factor <count>", "of every keyspace, in each data centre; as in the backup unless given")
+    .action((directory: string, options: Target & { replicationFactor?: string }) => run(async () => {
+      const { gaps } = readManifest(directory)
+      if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
+      const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null)
+      console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, each replica's copy counted`)
+      for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
+    }))
+    .parseAsync(words, { from: "user" })
+}
+
+function commandOf(name: string, description: string): Command {
+  return new Command(name).description(description).helpOption("--help")
+    .argument("<directory>", "of the backup, on this machine", directoryPath)
+    .option("-h, --host <host>", "admin address of a node", "127.0.0.1")
+    .option("-p, --port <port>", "its admin port", String(DEFAULTS.adminPort))
+}
+
+async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
+  if (hosts !== undefined) {
+    if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
+    return hosts.split(",").map((text) => parseEndpoint(text, Number(port))).map((each) => ({ host: each.address, port: String(each.port) }))
+  }
+  const { members, self } = await statusOf({ host, port }).catch((error: unknown) => {
+    throw error instanceof UnreachableError ? new Error(`${error.message}. Name a node that is up with -h`) : error
+  })
+  // A dead node and its replacement may have the same address and port.
+  const addresses = new Set(members.map(({ address }) => address))
+  if (addresses.size < new Set(members.map((member) => `${member.address} ${member.port}`)).size) {
+    throw new Error("Nodes share an address: name their admin ports with --hosts")
+  }
+  const own = members.find(({ hostId }) => hostId === self)?.address
+  return [...addresses].map((address) => ({ host: address === own ? host : address, port }))
+}

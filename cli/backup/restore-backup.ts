@@ -1,0 +1,104 @@
+// Brings a backup into a new cluster of any size, through one of its nodes.
+//
+// 1. Every file is read once, so that a damaged backup changes nothing.
+// 2. The cluster gets the tables (admin/restore-controls.ts).
+// 3. What each SSTable says is written at consistency ALL with its own timestamps, deletions and expiry. That is idempotent: the
+//    replicas' copies merge, and a restore that was interrupted is run again.
+// 4. The cluster gets views and roles. Views are built from their tables, and verified.
+import { setTimeout } from "node:timers/promises"
+import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
+import { resolveTable } from "../../data/resolve-schema.ts"
+import type { RowMutation } from "../../data/row-parts.ts"
+import { isHiddenView } from "../../data/shown-table.ts"
+import { parseToken } from "../../data/token.ts"
+import type { Token } from "../../data/topology.ts"
+import { isImmediate } from "../../data/view-maintenance.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { mutationsOf } from "../../storage/snapshot-rows.ts"
+import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
+import { type BackupManifest, partsOf, readManifest } from "../../node/admin/backup-manifest.ts"
+
+/** Every node takes mutations of this size, whatever its commit log's segments are. */
+const MUTATION_BYTES = 512 * 1024
+const REQUEST_BYTES = 128 * 1024
+const POLL_MS = 100
+
+export interface RestoreResult {
+  /** Each copy counts. */
+  readonly rows: number
+  readonly manifest: BackupManifest
+}
+
+/** `replicationFactor`: of every keyspace; null: as it was. Throws an Error for the user. */
+export async function restoreBackup(target: Target, directory: string, replicationFactor: string | null): Promise<RestoreResult> {
+  const manifest = readManifest(directory)
+  let rows = 0
+  for (const { items } of mutationsIn(directory, manifest)) rows += items
+  const factor: Parameters = replicationFactor === null ? [] : [["replication-factor", replicationFactor]]
+  const definitions = Buffer.from(JSON.stringify({ schema: manifest.schema, roles: manifest.roles }))
+  const view = viewWithNewRules(manifest.schema)
+  if (view !== null) await checkUpgraded(target, view)
+  await askNode(target, "restoretables", factor, definitions)
+  for (const body of inRequests(mutationsIn(directory, manifest))) await askNode(target, "restorerows", [], body)
+  await askNode(target, "restorerest", factor, definitions)
+  return { rows, manifest }
+}
+
+/** An upgraded node checks the other members itself. An older one would accept the view, but lacks this operation. */
+async function checkUpgraded(target: Target, view: string): Promise<void> {
+  try {
+    await askNode(target, "restorecheck", [])
+  } catch (error) {
+    if (!(error as Error).message.startsWith("there is no operation")) throw error
+    const message = `Restoring materialized view ${view} requires every node to be upgraded`
+    throw new Error(`${message}: ${target.host} runs an older release`, { cause: error })
+  }
+}
+
+/** Waits for the build of each view that follows its writes, and yields its name when it is verified. Throws when one differs. */
+export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
+  const views = schema.keyspaces.flatMap(({ tables }) => tables).filter((table) => table.view !== null && !isHiddenView(table) && isImmediate(table))
+  for (const { keyspace, name } of views) {
+    while ((await askNode(target, "viewbuildstatus", [["keyspace", keyspace], ["view", name]]))["isBuilt"] !== true) await setTimeout(POLL_MS)
+    const view = `${keyspace}.${name}`
+    const id = String((await askNode(target, "viewverify", [["view", view]]))["job"])
+    let job: JobStatus
+    do job = (await askNode(target, "viewprogress", [["job", id]]))["job"] as JobStatus
+    while (job.state === "running" || job.state === "paused")
+    if (job.state !== "done" || [job.missing, job.ghost, job.stale, job.hiding].some((count) => (count ?? 0) > 0)) {
+      throw new Error(`The tables are restored, but ${view} did not verify: belvedere view follow ${id}`)
+    }
+    yield view
+  }
+}
+
+function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<RowMutation> {
+  const disk = new RealDisk()
+  for (const node of nodes) {
+    for (const { folder, info } of partsOf(directory, [node])) {
+      const ranges = node.ownedRanges?.filter(({ keyspace }) => keyspace === info.table.keyspace)
+        .map(({ start, end }) => ({ start: manifestToken(start), end: manifestToken(end) }))
+      yield* mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES, ranges)
+    }
+  }
+}
+
+function manifestToken(text: string): Token {
+  const token = parseToken(text)
+  if (token === null) throw new Error(`Invalid token '${text}' in backup.json`)
+  return token
+}
+
+function* inRequests(mutations: Iterable<RowMutation>): Generator<Buffer> {
+  const gathered: Buffer[] = []
+  let bytes = 0
+  for (const { mutation } of mutations) {
+    gathered.push(Buffer.from(mutation))
+    bytes += mutation.length
+    if (bytes < REQUEST_BYTES) continue
+    yield Buffer.concat(gathered.splice(0))
+    bytes = 0
+  }
+  if (bytes > 0) yield Buffer.concat(gathered)
+}

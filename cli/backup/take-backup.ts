@@ -1,0 +1,137 @@
+// A backup of a whole cluster at one moment.
+//
+// 1. Every node flushes, so that little is left to flush in step 3.
+// 2. Every node stops reading its clients' requests, and finishes those in flight. From here nobody writes.
+// 3. Every node takes a snapshot, and when all have, all serve clients again.
+// 4. The snapshots are fetched, and removed from the nodes.
+//
+// A node ends its hold by itself after some seconds. Then the snapshots may be of two moments, and the backup fails.
+//
+// Nodes that are down are left out, and the manifest records what may be missing. No step needs the metadata log.
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, writeFileSync } from "node:fs"
+import { open } from "node:fs/promises"
+import { dirname } from "node:path"
+import { canonicalJson } from "../../data/canonical-json.ts"
+import { sstablePath } from "../../storage/directory/data-directory.ts"
+import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
+import { type BackupGaps, gapsOf, joined } from "../../node/admin/backup-gaps.ts"
+import {
+  type BackupManifest, type NodeBackup, type NodeFiles, formatOf, manifestPath, partsOf,
+} from "../../node/admin/backup-manifest.ts"
+import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
+import { reachableNodes } from "./reachable-nodes.ts"
+
+export interface BackupResult {
+  readonly bytes: number
+  /** How long clients had to wait, at most. */
+  readonly heldMs: number
+  /** How many nodes' files it has. */
+  readonly nodes: number
+  /** Null: the backup is complete. */
+  readonly gaps: BackupGaps | null
+}
+
+/** `given`: the admin ports of all nodes that are up, at least. Throws an Error for the user. */
+export async function takeBackup(given: readonly Target[], directory: string): Promise<BackupResult> {
+  if (existsSync(directory) && readdirSync(directory).length > 0) throw new Error(`${directory} is not empty`)
+  const { targets, isPartial } = await reachableNodes(given)
+  // It will hold all data, and the hashes of all passwords.
+  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  const partial: Parameters = isPartial ? [["partial", ""]] : []
+  const tag: Parameters = [["tag", `backup-${Date.now()}-${process.pid}`], ...partial]
+  const everywhere = (verb: string) => allEnded(targets.map((target) => askNode(target, verb, tag)))
+  await everywhere("flush")
+  try {
+    const heldAtMs = Date.now()
+    await everywhere("backuphold")
+    const parts = (await everywhere("backupsnapshot")) as unknown as [NodeBackup, ...NodeBackup[]]
+    await everywhere("backuprelease")
+    const heldMs = Date.now() - heldAtMs
+    checkOneCluster(parts, isPartial)
+    const ring = isPartial ? agreedRing(parts) : null
+    const sizes = await allEnded(parts.map((part, index) => fetchPart(targets[index] as Target, tag, part, directory)))
+    const [{ schema, roles }] = parts
+    const nodes = parts.map((part) => filesOf(part, ring))
+    const gaps = ring === null ? null : gapsOf(ring, parts.map(({ hostId }) => hostId))
+    const format = formatOf(schema, gaps !== null)
+    const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
+    writeManifest(directory, gaps === null ? manifest : { ...manifest, gaps })
+    return { bytes: sizes.reduce((sum, size) => sum + size), heldMs, nodes: parts.length, gaps }
+  } finally {
+    for (const verb of ["backuprelease", "clearsnapshot"]) await everywhere(verb).catch(() => undefined)
+  }
+}
+
+/** As Promise.all, but nothing runs any more when it rejects: whatever was made can be cleaned up then. */
+async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(work)
+  return Promise.all(work)
+}
+
+function checkOneCluster(parts: readonly NodeBackup[], isPartial: boolean): void {
+  const asked = parts.map(({ hostId }) => hostId)
+  const other = parts.find(({ members }) =>
+    !asked.every((hostId) => members.includes(hostId)) || (!isPartial && members.length !== asked.length))
+  if (other !== undefined) throw new Error(`--hosts must name each of the ${other.members.length} nodes of one cluster once`)
+  if (new Set(parts.map(({ schema }) => canonicalJson(schema))).size > 1) throw new Error("The schema was being changed: try again")
+}
+
+function agreedRing(parts: readonly NodeBackup[]): BackupRing {
+  const [ring, ...others] = parts.flatMap((part) => part.ring ?? [])
+  if (ring === undefined) throw new Error("A backup with nodes down requires at least one upgraded node that is up")
+  if (others.some((other) => canonicalJson(other) !== canonicalJson(ring))) {
+    throw new Error("The nodes disagree about who owns which ranges: try again")
+  }
+  return ring
+}
+
+function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeFiles {
+  if (ring?.isMoving !== true) return { hostId, tables }
+  const { node } = ring.members.find((member) => member.hostId === hostId) as RingMember
+  const ownedRanges = ring.keyspaces.flatMap(({ name, ranges }) =>
+    joined(ranges.filter(({ write }) => write.includes(node))).map((range) => ({ keyspace: name, ...range })))
+  return { hostId, tables, ownedRanges }
+}
+
+/** Resolves with its bytes, once they are on the disk. */
+async function fetchPart(target: Target, tag: Parameters, part: NodeBackup, directory: string): Promise<number> {
+  let total = 0
+  for (const { folder, info } of partsOf(directory, [part])) {
+    mkdirSync(folder, { recursive: true })
+    for (const { number, bytes } of info.sstables) {
+      await fetchFile(target, [...tag, ["table", String(info.table.id)], ["number", String(number)]], bytes, sstablePath(folder, number))
+      total += bytes
+    }
+    for (const path of [folder, dirname(folder)]) syncNames(path)
+  }
+  return total
+}
+
+async function fetchFile(target: Target, name: Parameters, bytes: number, path: string): Promise<void> {
+  const file = await open(path, "wx")
+  try {
+    for (let at = 0; at < bytes; ) {
+      const piece = Buffer.from((await askNode(target, "backupread", [...name, ["at", String(at)]]))["base64"] as string, "base64")
+      if (piece.length === 0) throw new Error(`${path}: the node's file ends after ${at} of ${bytes} bytes`)
+      await file.appendFile(piece)
+      at += piece.length
+    }
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+function writeManifest(directory: string, manifest: BackupManifest): void {
+  const path = manifestPath(directory)
+  writeFileSync(`${path}.new`, `${JSON.stringify(manifest)}\n`, { flush: true, mode: 0o600 })
+  renameSync(`${path}.new`, path)
+  for (const folder of [directory, dirname(directory)]) syncNames(folder)
+}
+
+function syncNames(folder: string): void {
+  if (process.platform === "win32") return
+  const descriptor = openSync(folder, "r")
+  fsyncSync(descriptor)
+  closeSync(descriptor)
+}

@@ -1,0 +1,158 @@
+// `belvedere cluster`: commands for a local cluster that runs in another terminal, found by its data directory.
+// Exit codes are nodetool's: 1 for wrong usage (a node that does not exist among it), 2 for what could not be done.
+import { resolve } from "node:path"
+import { Command, Option } from "commander"
+import { maxOf } from "../../data/arrays.ts"
+import { ipv4 } from "../options/address-option.ts"
+import { directoryPath } from "../options/path-option.ts"
+import type { JournalLine } from "./journal.ts"
+import { type ControlPlace, readControlPlace } from "../../node/local/control-place.ts"
+import type { NodeReport, NodeVerb } from "./local-control.ts"
+import { DEFAULT_DATA } from "./command-text.ts"
+
+const STATUS_TIMEOUT_MS = 10_000
+/** Longer than a node may take to stop and to start. */
+const COMMAND_TIMEOUT_MS = 120_000
+
+const VERBS: Readonly<Record<Exclude<NodeVerb, "pause" | "resume">, string>> = {
+  start: "start nodes that are stopped, and wait until they serve clients",
+  stop: "drain and stop nodes",
+  kill: "end nodes at once, as kill -9 does",
+  restart: "drain, stop and start nodes",
+  replace: "kill nodes, throw their data away, and let others take their place",
+  remove: "let nodes hand over what they have, and end them",
+}
+
+/** Runs the words behind `cluster`; sets the exit code. */
+export async function runClusterCommand(words: readonly string[]): Promise<void> {
+  const tool = new Command("belvedere cluster").description("command a local cluster that runs in another terminal")
+  const add = (usage: string, description: string): Command =>
+    tool.command(usage).description(description)
+      .option("--data <directory>", "where the cluster keeps its data", directoryPath, DEFAULT_DATA)
+  add("status", "show the nodes").action(({ data }: { data: string }) => run(() => showStatus(data)))
+  for (const [verb, description] of Object.entries(VERBS)) {
+    const command = add(`${verb} <nodes...>`, `${description}: node1 is the first address`)
+    if (verb === "start" || verb === "restart") {
+      const help = "for this start, if the cluster refuses the data directory: stream the data again, or serve from it"
+      command.addOption(new Option("--on-stale-data <action>", help).choices(["replace", "keep"]))
+    }
+    command.action(async (names: string[], { data, onStaleData }: { data: string; onStaleData?: string }) => {
+      const path = `${verb}${onStaleData === undefined ? "" : `?on-stale-data=${onStaleData}`}`
+      // All at once: nodes that start may need each other.
+      await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${path}`))))
+    })
+  }
+  add("add", "add a node, and wait until it has its part of the data").action(({ data }: { data: string }) => run(() => tell(data, "/nodes")))
+  add("reset", "end all faults, throw all data away, and begin anew with as many nodes").action(({ data }: { data: string }) => run(() => tell(data, "/reset")))
+  add("snapshot <name>", "copy the data of all nodes as they are now").action((name: string, { data }: { data: string }) => run(() => snapshot(name, data)))
+  add("fork <name>", "start a second cluster on a snapshot, beside the first and in the foreground")
+    .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given", directoryPath)
+    .option("--first-address <address>", "loopback address of its first node; a free one unless given", ipv4)
+    .action((name: string, options: ForkOptions) => run(() => fork(name, options)))
+  add("logs [nodes...]", "show what the nodes have printed").option("-f, --follow", "and go on with what they print", false)
+    .action((names: string[], { data, follow }: { data: string; follow: boolean }) => run(() => showLogs(data, names, follow)))
+  await tool.parseAsync([...words], { from: "user" })
+}
+
+/** Has it done, and says what is now. */
+export async function tell(data: string, path: string, body?: unknown): Promise<void> {
+  process.stdout.write(`${String((await ask(data, "POST", path, body))["done"])}\n`)
+}
+
+async function snapshot(name: string, data: string): Promise<void> {
+  const { checkSnapshotName } = await import("./cluster-copies.ts")
+  // Here already: a URL cannot carry the name "..".
+  checkSnapshotName(name)
+  await tell(data, `/snapshots/${name}`)
+}
+
+interface ForkOptions {
+  readonly data: string
+  readonly into?: string
+  readonly firstAddress?: string
+}
+
+async function fork(name: string, { data, into, firstAddress }: ForkOptions): Promise<void> {
+  const { copySnapshot, freePlace } = await import("./cluster-copies.ts")
+  const target = resolve(into ?? `${resolve(data)}-${name}`)
+  const numbers = await copySnapshot(resolve(data), name, target)
+  const place = await freePlace(maxOf(numbers))
+  const { start } = await import("./start.ts")
+  process.exit(await start({ ...place, ...(firstAddress === undefined ? {} : { firstAddress }), nodes: numbers.length, data: target, empty: true, json: false, verbose: false, nodeArguments: [] }))
+}
+
+async function showLogs(data: string, names: readonly string[], isFollowing: boolean): Promise<void> {
+  // Whoever reads may have seen enough: `logs -f | head`.
+  process.stdout.on("error", () => process.exit(0))
+  const known = ((await ask(data, "GET", "/nodes"))["nodes"] as readonly NodeReport[]).map(({ name }) => name)
+  let last = 0
+  do {
+    const { lines } = (await ask(data, "GET", `/logs?after=${last}`)) as unknown as { lines: readonly JournalLine[] }
+    // One that was removed may have left lines.
+    const unknown = last === 0 ? names.find((name) => !known.includes(name) && !lines.some(({ node }) => node === name)) : undefined
+    if (unknown !== undefined) throw new UsageError(`there is no ${unknown}; the nodes are ${known.join(", ")}`)
+    for (const { node, text } of lines) if (names.length === 0 || names.includes(node as string)) process.stdout.write(`${node} ${text}\n`)
+    last = lines.at(-1)?.number ?? last
+  } while (isFollowing)
+}
+
+async function showStatus(data: string): Promise<void> {
+  const { nodes } = (await ask(data, "GET", "/nodes")) as unknown as { nodes: readonly NodeReport[] }
+  const places = nodes.map(({ address, nativePort }) => `${address}:${nativePort}`)
+  const nameWidth = maxOf(nodes.map(({ name }) => name.length))
+  const placeWidth = maxOf(places.map((place) => place.length))
+  nodes.forEach((node, index) => {
+    process.stdout.write(`${node.name.padEnd(nameWidth)}  ${(places[index] as string).padEnd(placeWidth)}  ${stateText(node)}\n`)
+  })
+}
+
+function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): string {
+  if (stoppedBy !== null) return `failed    process ${pid} serves nobody until it is restarted: ${stoppedBy}`
+  if (isPaused) return `paused    process ${pid}`
+  if (pid !== null) return `${state.padEnd(8)}  process ${pid}`
+  if (lastEnd === null || lastEnd.wasAsked) return state
+  return `${state}   ended by itself at ${new Date(lastEnd.atMs).toLocaleTimeString("en-GB")} (${lastEnd.signal ?? `code ${lastEnd.code}`})`
+}
+
+export class UsageError extends Error {}
+
+/** Takes `--data DIRECTORY` out of the words. Throws UsageError. */
+export function dataOf(given: readonly string[]): { readonly data: string; readonly words: readonly string[] } {
+  const words = [...given]
+  const at = words.findIndex((word) => word === "--data" || word.startsWith("--data="))
+  if (at === -1) return { data: DEFAULT_DATA, words }
+  const [word] = words.splice(at, 1) as [string]
+  const data = word === "--data" ? words.splice(at, 1)[0] : word.slice("--data=".length)
+  if (data === undefined || data === "") throw new UsageError("--data needs a directory")
+  return { data, words }
+}
+
+/** Throws with a sentence for the user when it cannot be done. */
+export async function ask(data: string, method: string, path: string, body?: unknown): Promise<Record<string, unknown>> {
+  const directory = resolve(data)
+  const place = readControlPlace(directory)
+  if (place === null) throw new Error(`no cluster runs in ${directory}: \`npm start\` or \`belvedere start\` starts one, and --data says where its data is`)
+  const headers = { authorization: `Bearer ${place.token}` }
+  const request = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }), signal: AbortSignal.timeout(method === "GET" ? STATUS_TIMEOUT_MS : COMMAND_TIMEOUT_MS) }
+  const response = await fetch(place.url + path, request).catch(() => null)
+  // Another program may have the port by now.
+  if (response === null || response.status === 403) throw new Error(lostText(directory, place))
+  const answer = (await response.json().catch(() => ({ error: lostText(directory, place) }))) as Record<string, unknown>
+  if (response.status === 404 || response.status === 400) throw new UsageError(String(answer["error"]))
+  if (!response.ok || answer["error"] !== undefined) throw new Error(String(answer["error"]))
+  return answer
+}
+
+function lostText(directory: string, { pid }: ControlPlace): string {
+  return `the cluster in ${directory} has ended: process ${pid}, which ran its nodes, does not answer`
+}
+
+/** Says what went wrong, and sets the exit code. */
+export async function run(action: () => Promise<unknown>): Promise<void> {
+  try {
+    await action()
+  } catch (error) {
+    process.stderr.write(`error: ${(error as Error).message}\n`)
+    process.exitCode = Math.max(Number(process.exitCode ?? 0), error instanceof UsageError ? 1 : 2)
+  }
+}

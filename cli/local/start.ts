@@ -1,0 +1,214 @@
+// `npm start`: a local cluster in the foreground; with the data set unless --empty. It outlives its nodes: one that ends is
+// reported and not started again by itself, and other terminals command the nodes (local-control.ts). It goes on without any
+// node, since somebody may have stopped them all to start them again. Ctrl-C, SIGTERM and SIGHUP drain and end all of it.
+// With --exit-on-node-failure, so does a node that exits without having been stopped or killed by a command.
+import { mkdirSync } from "node:fs"
+import { resolve } from "node:path"
+import { takeLockFile } from "../../runtime/real/lock-file.ts"
+import { Journal } from "./journal.ts"
+import { LocalCluster, isNew, membersIn } from "../../node/local/local-cluster.ts"
+import { serveControl } from "./local-control.ts"
+import { type LocalNode, type NodeEnd, endText } from "../../node/local/local-node.ts"
+import { type Layout, settleLayout } from "../../node/members/local-layout.ts"
+import { onStopSignal } from "../../node/process/stop-signals.ts"
+import { clusterCommandText } from "./command-text.ts"
+
+export interface StartOptions extends Partial<Layout> {
+  readonly nodes: number
+  readonly data: string
+  readonly empty: boolean
+  readonly json: boolean
+  readonly nativePort: number
+  readonly listenPort: number
+  readonly adminPort: number
+  readonly firstAddress: string
+  readonly verbose: boolean
+  readonly exitOnNodeFailure?: boolean
+  /** Further words for every node's command line. */
+  readonly nodeArguments: readonly string[]
+}
+
+/** Of all nodes together, for `belvedere cluster logs`. */
+const LOG_LINES = 2000
+const EVENTS = 500
+
+type Say = (line: string) => void
+
+interface Run {
+  readonly cluster: LocalCluster
+  readonly directory: string
+  readonly options: StartOptions
+  readonly say: Say
+  readonly complain: Say
+  /** Every node has been tried once. */
+  areTried: boolean
+  /** Stops all nodes and makes `start` return 1. */
+  fail(): void
+}
+
+/** Resolves with the process's exit code once everything is stopped: 1 when nothing could be started, or after `fail`. */
+export async function start(options: StartOptions): Promise<number> {
+  // Who read the output may be gone: that does not concern the cluster.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
+  const complain: Say = (line) => process.stderr.write(line + "\n")
+  const say: Say = options.json ? () => undefined : (line) => process.stdout.write(line + "\n")
+  const directory = resolve(options.data)
+  const lock = lockDirectory(directory, complain)
+  if (lock === null) return 1
+  let layout: Layout
+  try {
+    layout = settleLayout(directory, options, membersIn(directory).length === 0)
+  } catch (error) {
+    complain((error as Error).message)
+    lock.release()
+    return 1
+  }
+  const logs = new Journal(LOG_LINES)
+  const events = new Journal(EVENTS)
+  const cluster = await LocalCluster.create({
+    ...options,
+    layout,
+    directory,
+    // What keeps a node from starting is among its last lines. Of one that runs, nobody else would see what went wrong.
+    output: (node, line) => {
+      logs.add(`node${node}`, line)
+      const event = eventOf(line, cluster)
+      if (event !== null) events.add(`node${node}`, event)
+      if (options.verbose || (line.startsWith("ERROR") && cluster.node(node).state === "running")) complain(`node${node} ${line}`)
+    },
+    onEnd: (node, end) => {
+      events.add(node.name, `ended by itself (${end.signal ?? `code ${end.code}`})`)
+      reportEnd(run, node, end)
+    },
+  })
+  const stopping = new AbortController()
+  const { promise: stopped, resolve: setExitCode } = Promise.withResolvers<number>()
+  const stop = (exitCode: number): void => {
+    stopping.abort()
+    // Ctrl-C reaches the nodes as well, and they must not be reported as having ended by themselves.
+    cluster.retire()
+    setExitCode(exitCode)
+  }
+  const run: Run = { cluster, directory, options, say, complain, areTried: false, fail: () => stop(1) }
+  onStopSignal(() => stop(0), () => void Promise.all(cluster.nodes.map((node) => node.kill())))
+  const control = await serveControl({ cluster, directory, logs, events, say })
+  try {
+    say(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
+    const outcome = await Promise.race([stopped, bringUp(run, stopping.signal)])
+    if (outcome === "nothing started") return 1
+    const exitCode = await stopped
+    say("Draining and stopping all nodes")
+    return exitCode
+  } finally {
+    control.close()
+    await cluster.stop()
+    lock.release()
+  }
+}
+
+/** What of a node's log is worth a place in the history of the cluster; null: nothing. */
+function eventOf(line: string, { nodes }: LocalCluster): string | null {
+  const [, level, text = ""] = /^(\w+) +\[.*?\] \S+ \S+ - (.*)$/.exec(line) ?? []
+  const [, place, seen = ""] = /^(\S+) is now (UP|DOWN)$/.exec(text) ?? []
+  if (place !== undefined) return `takes ${nodes.find(({ address, listenPort }) => place === `${address}:${listenPort}`)?.name ?? place} for ${seen.toLowerCase()}`
+  return level === "ERROR" ? text.slice(0, 200) : null
+}
+
+/** Makes the directory when it is missing. Null: it cannot be used, and the user was told why. */
+function lockDirectory(directory: string, complain: Say): ReturnType<typeof takeLockFile> | null {
+  try {
+    mkdirSync(directory, { recursive: true })
+    return takeLockFile(`${directory}/cluster.lock`)
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    if (code === undefined) throw error
+    if (code === "EBUSY") complain(`A cluster runs in ${directory} already: ${clusterCommandText("status", directory)}`)
+    else complain(`The data directory cannot be used: ${message}`)
+    return null
+  }
+}
+
+/** Starts what can be started, and loads the data set. Says nothing more once it is to stop. */
+async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing started"> {
+  const { cluster, directory, options, say, complain } = run
+  const startedMs = performance.now()
+  // Node1 may have begun the cluster when a start failed: the others cannot join it without node1 either.
+  const needFirst = isNew(cluster.nodes.slice(1))
+  await startNodes(cluster, needFirst, complain)
+  if (stopping.aborted) return "up"
+  const stopped = cluster.nodes.filter(({ state }) => state === "stopped")
+  if (stopped.length === cluster.nodes.length) {
+    complain(`No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster begins at node1." : ""}`)
+    return "nothing started"
+  }
+  run.areTried = true
+  if (stopped.length > 0) complain(againText(run, stopped))
+  const members = membersIn(directory).length
+  if (members > options.nodes) complain(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
+  if (!options.empty) {
+    await (await import("./main-job.ts")).runMainJob(cluster, say).catch((error: unknown) => {
+      if (!stopping.aborted) complain(`The data set is not complete: ${(error as Error).message}`)
+    })
+  }
+  if (stopping.aborted) return "up"
+  if (options.json) process.stdout.write(JSON.stringify(describe(cluster)) + "\n")
+  else {
+    say(`Cluster is ready: ${contactPoints(cluster).join(", ")} (started in ${seconds} s). Ctrl-C stops it.`)
+    const { address, adminPort } = cluster.nodes[0] as LocalNode
+    say(`Watch it, and break it: http://${address}:${adminPort}/`)
+  }
+  return "up"
+}
+
+/** Resolves when every node serves clients or has failed to. Those that end are reported by reportEnd. */
+async function startNodes(cluster: LocalCluster, needFirst: boolean, complain: Say): Promise<void> {
+  const [first] = cluster.nodes
+  await Promise.all(
+    cluster.nodes.map((node) =>
+      node.start().catch(async (error: unknown) => {
+        if (node.state !== "stopped") complain((error as Error).message)
+        // A new cluster begins at node1. Without it the others would wait without end.
+        else if (node === first && needFirst) await cluster.stop()
+      }),
+    ),
+  )
+}
+
+function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
+  const { cluster, complain } = run
+  complain(`${node.name} ended by itself${endText(end)}`)
+  if (end.lastLines.some((line) => line.includes("EADDRINUSE"))) {
+    complain("Another program has its port, perhaps another cluster. --first-address 127.0.0.11 puts this one beside it; `start --help` lists the ports.")
+  }
+  if (run.options.exitOnNodeFailure === true) {
+    complain("Stopping the other nodes (--exit-on-node-failure)")
+    return run.fail()
+  }
+  // Before that it may be that there is no cluster to start it in.
+  if (!run.areTried) return
+  complain(againText(run, [node]))
+  if (cluster.nodes.every(({ state }) => state === "stopped")) complain("No node is running now. Ctrl-C ends the cluster.")
+}
+
+function againText({ directory }: Run, nodes: readonly LocalNode[]): string {
+  return `Start ${nodes.length === 1 ? "it" : "them"} again with: ${clusterCommandText(`start ${nodes.map(({ name }) => name).join(" ")}`, directory)}`
+}
+
+export function contactPoints(cluster: LocalCluster): string[] {
+  return cluster.nodes.map((node) => `${node.address}:${node.nativePort}`)
+}
+
+function describe(cluster: LocalCluster): Record<string, unknown> {
+  return {
+    contactPoints: contactPoints(cluster),
+    nodes: cluster.nodes.map((node) => ({
+      node: node.node,
+      address: node.address,
+      nativePort: node.nativePort,
+      admin: `http://${node.address}:${node.adminPort}`,
+      dataDirectory: node.dataDirectory,
+      pid: node.process?.pid ?? null,
+    })),
+  }
+}

@@ -1,0 +1,30 @@
+// The verbs that abort range movements (node/admin/abort-operations.ts). `removenode abort` is in member-verbs.ts.
+import type { Command } from "commander"
+import type { Ask } from "../../node/admin/admin-client.ts"
+import { type ReportCommand, addReport } from "./report.ts"
+
+type Options = Readonly<Partial<Record<"node" | "ip", string>>>
+
+const OF_NODE: Pick<ReportCommand<Options>, "options" | "parameters"> = {
+  options: [["--node <id>", "the node's host id"], ["--ip <address>", "the node's address"]],
+  parameters: (_words, options) =>
+    (["node", "ip"] as const).flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]] as const])),
+}
+
+const VERBS: readonly ReportCommand<Options, unknown>[] = [
+  { name: "abortmovement", description: "abort whichever range movement is in progress" },
+  { name: "abortbootstrap", description: "abort the join of a new node or of a replacement", ...OF_NODE },
+  { name: "abortdecommission", description: "abort a decommission: the node keeps its ranges", ...OF_NODE },
+  { name: "abortmove", description: "abort a move: the node keeps its token", ...OF_NODE },
+  { name: "abortreplication", description: "abort an ALTER KEYSPACE: the former replication applies again" },
+  { name: "abortrebuild", description: "stop this node's rebuild" },
+]
+
+export function addAbortVerbs(tool: Command, ask: Ask): void {
+  for (const verb of VERBS) addReport<Readonly<Record<string, unknown>>, Options>(tool, ask, verb, abortedText)
+}
+
+/** Older releases do not say what they aborted. */
+export function abortedText({ aborted }: Readonly<Record<string, unknown>>): string {
+  return typeof aborted === "string" ? `Aborted the ${aborted}.\n` : ""
+}

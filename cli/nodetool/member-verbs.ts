@@ -1,0 +1,150 @@
+// The members of the cluster: who they are, and their coming and going.
+import type { Command } from "commander"
+import { abortedText, addAbortVerbs } from "./abort-verbs.ts"
+import { type PrintingAsk, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
+import { addReport } from "./report.ts"
+import { columns, sizeText } from "./text.ts"
+
+export interface ListedMember {
+  readonly hostId: string
+  readonly address: string
+  readonly port: number
+  readonly dataCenter: string
+  readonly rack: string
+  readonly tokens: number
+  readonly isUp: boolean
+  readonly state: string
+  readonly owns: number | null
+  readonly loadBytes: number | null
+  /** Older releases send neither of the two. */
+  readonly clockSkewMs?: number | null
+  readonly isClockSkewed?: boolean
+}
+
+interface MoveProgress {
+  readonly members: readonly ListedMember[]
+  /** Host id and tokens of the node that is asked. */
+  readonly self: string
+  readonly tokens: readonly string[]
+  readonly blockers: readonly string[]
+  /** Why nodes fail to stream or clean up. Older releases send neither this nor the next field. */
+  readonly failures?: readonly string[]
+  /** Host ids of the nodes that are being removed, or queued for it. */
+  readonly removing?: readonly string[]
+}
+
+const POLL_MS = 500
+
+export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
+  const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> => ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
+  addReport<{ members: readonly ListedMember[] }>(tool, ask, {
+    name: "status [keyspace]", description: "list the nodes of the cluster: up or down, and their state", options: [["-r, --resolve-ip", "accepted; addresses are printed"]],
+    parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
+  }, ({ members }) => statusText(members))
+  tool
+    .command("decommission")
+    .description("hand over what this node has to the others, and leave the cluster")
+    .option("-f, --force", "also when fewer nodes stay than a keyspace has replicas", false)
+    .action(({ force }: { force: boolean }) =>
+      run(async () => {
+        await ask("decommission", force ? [["force", ""]] : [])
+        await followOwn(ask, ({ members, self }) => !members.some(({ hostId }) => hostId === self))
+      }),
+    )
+  tool
+    .command("removenode <host> [host-of-abort]")
+    .description("remove a dead node by its host id; others copy what it had. "
+      + "`removenode status` prints whose removal goes on, `removenode abort [host]` aborts it")
+    .action((host: string, aborted: string | undefined) =>
+      run(async () => {
+        if (host === "abort") {
+          return ask.print(abortedText(await ask("abortremovenode", aborted === undefined ? [] : [["node", aborted]])))
+        }
+        if (aborted !== undefined) {
+          throw new UsageError("too many arguments for 'removenode'. Expected 1 argument but got 2.")
+        }
+        if (host === "force") throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
+        if (host === "status") {
+          const removed = (await membersOf([])).find(({ state, isUp }) => state === "leaving" && !isUp)
+          return ask.print(`RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`)
+        }
+        await ask("removenode", [["host", host]])
+        await follow(ask, (progress) => isRemoved(progress, host))
+      }),
+    )
+  tool
+    .command("move <token>")
+    .description("move a node that has one token to another one")
+    .action((text: string) =>
+      run(async () => {
+        const { token } = await ask("move", [["token", text]])
+        await followOwn(ask, ({ tokens }) => tokens[0] === token)
+      }),
+    )
+  tool
+    .command("join")
+    .description("let a node that was started with --no-join-ring take its part of the ring")
+    .action(() =>
+      run(async () => {
+        await ask("join", [])
+        await followOwn(ask, ({ tokens }) => tokens.length > 0)
+      }),
+    )
+  addAbortVerbs(tool, ask)
+}
+
+function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
+  const member = members.find(({ hostId, address, port }) => [hostId, address, `${address}:${port}`].includes(host))
+  if (member !== undefined && removing?.includes(member.hostId) === false) {
+    throw new Error("The removal was aborted, or the node is being replaced")
+  }
+  return member === undefined
+}
+
+/** Waits for a move, and says what holds it up. The move goes on when nodetool is ended. */
+async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
+  for (let told = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
+    const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
+    if (isDone(progress)) return
+    const blockers = progress.blockers.join(", ")
+    const text = [
+      ...(blockers === "" ? [] : [`Waiting for nodes that are down: ${blockers}. Start, remove or replace them.\n`]),
+      ...(progress.failures ?? []).map((line) => `${line}. It is retried; nodetool abortmovement aborts it.\n`),
+    ].join("")
+    if (text !== told) ask.print(text)
+    told = text
+  }
+}
+
+function followOwn(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
+  return follow(ask, (progress) => {
+    if (isDone(progress)) return true
+    if (progress.members.find(({ hostId }) => hostId === progress.self)?.state !== "normal") return false
+    throw new Error("The move was aborted, by an operator or because a dead node is being removed or replaced")
+  })
+}
+
+export function loadText({ loadBytes }: ListedMember): string {
+  return loadBytes === null ? "?" : sizeText(loadBytes)
+}
+export function ownsText({ owns }: ListedMember, digits: number): string {
+  return owns === null ? "?" : `${(100 * owns).toFixed(digits)}%`
+}
+
+function skewWarning({ address, clockSkewMs, isClockSkewed }: ListedMember): string {
+  if (isClockSkewed !== true || typeof clockSkewMs !== "number") return ""
+  const amount = `${(Math.abs(clockSkewMs) / 1000).toFixed(1)} s ${clockSkewMs > 0 ? "ahead of" : "behind"}`
+  return `Warning: the clock of ${address} is ${amount} this node's\n`
+}
+
+export function statusText(members: readonly ListedMember[]): string {
+  const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
+  return centers.map((center) => {
+    const title = `Datacenter: ${center}`
+    const rows = members.filter(({ dataCenter }) => dataCenter === center).map((member) => [
+      `${member.isUp ? "U" : "D"}${member.state.slice(0, 1).toUpperCase()}`, member.address, loadText(member), String(member.tokens), ownsText(member, 1), member.hostId, member.rack,
+    ])
+    const header = ["--", "Address", "Load", "Tokens", "Owns (effective)", "Host ID", "Rack"]
+    return `${title}\n${"=".repeat(title.length)}\nStatus=Up/Down\n|/ State=Normal/Leaving/Joining/Moving\n${columns([header, ...rows], "  ")}\n`
+  }).join("\n") + "\n" + members.map(skewWarning).join("")
+}

@@ -1,0 +1,72 @@
+// `belvedere nodetool`: the verbs of Cassandra's nodetool that this server has, over a node's admin port. Exit codes are
+// nodetool's: 1 for wrong usage, 2 for an error of the node.
+import { Command, Option } from "commander"
+import { DEFAULTS } from "../../node/settings/config.ts"
+import { type PrintingAsk, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
+import { addClusterVerbs } from "./cluster-verbs.ts"
+import { addControlVerbs } from "./control-verbs.ts"
+import { addMemberVerbs } from "./member-verbs.ts"
+import { addNodeVerbs } from "./node-verbs.ts"
+import { addOwnershipVerbs } from "./ownership-verbs.ts"
+import { addRecoveryVerb } from "./recovery-verb.ts"
+import { addRepairVerb } from "./repair-verb.ts"
+import { type Format, formatted } from "./report.ts"
+import { addSnapshotVerbs } from "./snapshot-verbs.ts"
+import { addStatisticsVerbs } from "./statistics-verbs.ts"
+import { addTableVerbs } from "./table-verbs.ts"
+
+/** Short options of several letters, which only nodetool has. */
+const LONG_NAMES: Readonly<Record<string, string>> = {
+  "-kt": "--kt-list", "-ks": "--keyspace", "-sf": "--skip-flush", "-pw": "--password", "-pwf": "--password-file", "-pp": "--print-port",
+  "-id": "--compaction-id", "-hosts": "--in-hosts", "-dc": "--in-dc", "-seq": "--sequential",
+  "-full": "--full", "-pr": "--partitioner-range", "-st": "--start-token", "-et": "--end-token",
+}
+
+/** Runs the words behind `nodetool`; sets the exit code. */
+export async function runNodetool(words: readonly string[]): Promise<void> {
+  await nodetoolCommand().parseAsync(words.map((word) => LONG_NAMES[word] ?? word), { from: "user" })
+}
+
+/** The admin port knows no users. Scripts written for Cassandra's nodetool give them all the same. */
+function ignored(flags: string): Option {
+  return new Option(flags, "accepted and not used").hideHelp()
+}
+
+function nodetoolCommand(): Command {
+  const tool = new Command("nodetool")
+    .description("operate one node")
+    .option("-h, --host <host>", "admin address of the node", "127.0.0.1")
+    .option("-p, --port <port>", "admin port of the node", String(DEFAULTS.adminPort))
+    .addOption(ignored("-u, --username <name>"))
+    .addOption(ignored("--password <password>"))
+    .addOption(ignored("--password-file <path>"))
+    .addOption(ignored("--print-port"))
+    .helpOption("--help")
+    .configureOutput({ writeErr: (text) => process.stdout.write(text), outputError: (text, write) => write(usageText(text.trim().replace(/^error: /, ""))) })
+    .enablePositionalOptions()
+  let format: Format | undefined
+  let last: Record<string, unknown> | null = null
+  const ask: PrintingAsk = async (verb, parameters) => {
+    last = null
+    return (last = await askNode(tool.opts<Target>(), verb, parameters))
+  }
+  ask.print = (text) => void (format === undefined && process.stdout.write(text))
+  addTableVerbs(tool, ask)
+  addSnapshotVerbs(tool, ask)
+  addMemberVerbs(tool, ask)
+  addClusterVerbs(tool, ask)
+  addStatisticsVerbs(tool, ask)
+  addNodeVerbs(tool, ask)
+  addRepairVerb(tool, ask)
+  addOwnershipVerbs(tool, ask)
+  addControlVerbs(tool, ask)
+  addRecoveryVerb(tool, ask)
+  // Commands that are more than one question and its answer print the node's last answer.
+  for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {
+    command
+      .addOption(new Option("-F, --format <format>", "output format").choices(["json", "yaml"]))
+      .hook("preAction", () => void (format = command.opts<{ format?: Format }>().format))
+      .hook("postAction", async () => void (format !== undefined && last !== null && process.stdout.write(await formatted(last, format))))
+  }
+  return tool
+}

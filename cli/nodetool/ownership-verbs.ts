@@ -1,0 +1,49 @@
+// What a node owns, and copies from others: rebuild, cleanup, netstats; what ends badly: assassinate; and what comes before a stop: drain.
+import type { Command } from "commander"
+import type { CopyFigures } from "../../coordinator/moves/table-copy.ts"
+import { type PrintingAsk, run, tableParameters } from "../../node/admin/admin-client.ts"
+import { sizeText } from "./text.ts"
+
+export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
+  tool
+    .command("assassinate <address>")
+    .description("forget a dead node without copying anything: the last resort if removenode cannot be used")
+    .action((address: string) => run(() => ask("assassinate", [["address", address]])))
+  tool
+    .command("drain")
+    .description("send clients away and write everything to SSTables, before the node is stopped")
+    .action(() => run(() => ask("drain", [])))
+  tool
+    .command("rebuild [datacenter]")
+    .description("copy what this node owns from the others again")
+    .option("--keyspace <keyspace>", "this one alone")
+    .action((dataCenter: string | undefined, { keyspace }: { keyspace?: string }) =>
+      run(() => ask("rebuild", [...(dataCenter === undefined ? [] : [["datacenter", dataCenter] as const]), ...(keyspace === undefined ? [] : [["keyspace", keyspace] as const])])),
+    )
+  tool
+    .command("cleanup [keyspace] [tables...]")
+    .description("remove what does not belong to this node any more; moves of ownership do so by themselves")
+    .action((keyspace, tables) => run(() => ask("cleanup", tableParameters(keyspace, tables))))
+  tool
+    .command("netstats")
+    .description("show what this node copies from others")
+    .option("-H, --human-readable", "sizes in KiB, MiB, GiB, TiB", false)
+    .action(({ humanReadable }: { humanReadable: boolean }) => run(async () => ask.print(streamsText((await ask("netstats", [])) as unknown as ListedStreams, humanReadable))))
+}
+
+interface ListedStreams {
+  readonly mode: string
+  readonly copies: readonly CopyFigures[]
+  /** Of any node. Older releases send neither. */
+  readonly failures?: readonly string[]
+  readonly blockers?: readonly string[]
+}
+
+/** Tables that are copied already are not shown. How many bytes there will be nobody knows: ranges tell how far it is. */
+function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isForPeople: boolean): string {
+  const lines = copies.filter(({ ranges, rangesDone }) => rangesDone < ranges).map(({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
+    `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`)
+  const streams = lines.length === 0 ? "Not sending any streams.\n" : lines.join("")
+  const waits = blockers.length === 0 ? [] : [`Waiting for nodes that are down: ${blockers.join(", ")}. Start, remove or replace them.`]
+  return `Mode: ${mode}\n${streams}${[...waits, ...failures].map((line) => `${line}\n`).join("")}`
+}

@@ -1,0 +1,73 @@
+// `nodetool repair`: begins a repair and prints what the node tells of it until it has ended, as Cassandra's does.
+import type { Command } from "commander"
+import { type PrintingAsk, type Parameters, run } from "../../node/admin/admin-client.ts"
+
+interface RepairOptions {
+  readonly full: boolean
+  readonly partitionerRange: boolean
+  readonly startToken?: string
+  readonly endToken?: string
+  readonly inHosts?: string
+  readonly inDc?: string
+}
+
+interface Progress {
+  readonly state: "running" | "completed" | "failed"
+  readonly lines: readonly { readonly atMs: number; readonly text: string }[]
+}
+
+const POLL_MS = 200
+
+export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
+  tool
+    .command("repair [keyspace] [tables...]")
+    .description("make the replicas of tables the same; views follow their tables")
+    .option("--full", "compare also what nobody has written since its last repair", false)
+    .option("--partitioner-range", "only ranges of which the node is the first replica (-pr)", false)
+    .option("--start-token <token>", "only behind this token (-st)")
+    .option("--end-token <token>", "only up to this token (-et)")
+    .option("--in-hosts <addresses>", "only between these nodes (-hosts)", joined)
+    .option("--in-dc <names>", "only between the nodes of these data centres (-dc)", joined)
+    .option("--sequential", "one range after the other (-seq), as every repair goes")
+    .action((keyspace: string | undefined, tables: string[], options: RepairOptions) => run(() => repair(ask, keyspace, tables, options)))
+}
+
+function joined(more: string, before?: string): string {
+  return before === undefined ? more : `${before},${more}`
+}
+
+async function repair(ask: PrintingAsk, keyspace: string | undefined, tables: readonly string[], options: RepairOptions): Promise<void> {
+  const keyspaces = keyspace === undefined ? ((await ask("repair", [])) as unknown as { keyspaces: readonly string[] }).keyspaces : [keyspace]
+  const common: Parameters = [
+    ...(options.full ? [["full", "true"] as const] : []), ...(options.partitionerRange ? [["primary-range", "true"] as const] : []),
+    ...(options.startToken === undefined ? [] : [["start-token", options.startToken] as const]), ...(options.endToken === undefined ? [] : [["end-token", options.endToken] as const]),
+    ...(options.inHosts === undefined ? [] : [["hosts", options.inHosts] as const]),
+    ...(options.inDc === undefined ? [] : [["data-centers", options.inDc] as const]),
+    ...tables.map((table) => ["table", table] as const),
+  ]
+  for (const name of keyspaces) {
+    const { command } = (await ask("repair", [["keyspace", name], ...common])) as { command: number | null }
+    if (command === null) print(ask, Date.now(), `Replication factor is 1. No repair is needed for keyspace '${name}'`)
+    else await follow(ask, command)
+  }
+}
+
+/** Throws when the repair has failed. */
+async function follow(ask: PrintingAsk, command: number): Promise<void> {
+  for (let from = 0; ; ) {
+    const { state, lines } = (await ask("repairprogress", [["command", String(command)], ["from", String(from)]])) as unknown as Progress
+    for (const { atMs, text } of lines) print(ask, atMs, text)
+    from += lines.length
+    if (state === "failed") {
+      const reason = lines.findLast(({ text }) => text.includes("failed with error"))?.text ?? `Repair command #${command} failed`
+      throw new Error(`Repair job has failed with the error message: ${reason}. Check the logs on the repair participants for further details`)
+    }
+    if (state === "completed") return
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+  }
+}
+
+function print(ask: PrintingAsk, atMs: number, text: string): void {
+  const at = new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString()
+  ask.print(`[${at.slice(0, 10)} ${at.slice(11, 19)},${at.slice(20, 23)}] ${text}\n`)
+}

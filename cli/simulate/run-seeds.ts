@@ -1,0 +1,93 @@
+// What `simulate` and `scenario` share: seeds one after the other, and what is said and written about one that fails.
+// Exit codes: 0 all held, 1 something did not, 2 wrong usage.
+import { writeFileSync } from "node:fs"
+import { Command } from "commander"
+import { integer } from "../options/integer-option.ts"
+import { minimise } from "../../simulation/scenario/minimise.ts"
+import type { RunResult } from "../../simulation/scenario/scenario-run.ts"
+import type { SimulationResult } from "../../simulation/scenario/simulate.ts"
+import { htmlTimeLine, textTimeLine } from "../../simulation/scenario/time-line.ts"
+
+export interface SeedOptions {
+  readonly seed: number
+  readonly seeds: number
+  readonly minimise?: string
+  readonly timeline?: boolean
+  readonly html?: string
+}
+
+export interface Subject {
+  title(seed: number): string
+  /** The scenario's file, or the operator's plan. */
+  text(seed: number): string
+  run(text: string, seed: number): Promise<RunResult | SimulationResult>
+  /** Behind `belvedere`, without the seed. */
+  readonly words: readonly string[]
+}
+
+export function seedCommand(name: string, description: string): Command {
+  return new Command(`belvedere ${name}`).description(description)
+    .option("--seed <number>", "the first seed", integer(0, 2 ** 48), 1)
+    .option("--seeds <count>", "how many seeds to run; the first that fails is the last", integer(1, 2 ** 32), 1)
+    .option("--minimise <file>", "cut a failure down, and write it as a scenario file")
+    .option("--timeline", "print every statement and fault of the last run")
+    .option("--html <file>", "write the same as a page")
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
+}
+
+/** What the action throws is the user's to mend. */
+export async function runCommand(command: Command, words: readonly string[]): Promise<void> {
+  await command.parseAsync(words, { from: "user" }).catch((error: unknown) => command.error(`error: ${(error as Error).message}`))
+}
+
+/** False: one has failed, and the exit code is set. */
+export async function runSeeds(subject: Subject, options: SeedOptions): Promise<boolean> {
+  const lastSeed = options.seed + options.seeds - 1
+  for (let seed = options.seed; seed <= lastSeed; seed++) {
+    const text = subject.text(seed)
+    const title = subject.title(seed)
+    const result = await subject.run(text, seed)
+    if (result.failure === null) {
+      say(`${title}: ok, ${figures(result)}`)
+      if (seed === lastSeed) render(title, text, result, options)
+      continue
+    }
+    process.exitCode = 1
+    say(`${title}: FAILED, ${figures(result)}\n${failureText(result)}\nreplay: ${commandLine(subject.words, seed)}`)
+    if (options.minimise !== undefined && "trace" in result) {
+      const least = await minimise({ text, seed, result })
+      writeFileSync(options.minimise, least.text)
+      say(`\nminimised:\n${least.text}\n${failureText(least.result)}\nreplay: ${commandLine(["scenario", options.minimise], least.seed)}`)
+      render(`${options.minimise}, seed ${least.seed}`, least.text, least.result, options)
+    } else render(title, text, result, options)
+    return false
+  }
+  return true
+}
+
+function render(title: string, text: string, result: RunResult, { timeline, html }: SeedOptions): void {
+  if (timeline === true) say(`\n${textTimeLine(result.history)}`)
+  if (html !== undefined) writeFileSync(html, htmlTimeLine(title, text, result))
+}
+
+function failureText({ failure }: RunResult): string {
+  const step = failure?.step ?? null
+  return `${step === null ? (failure?.place ?? "at the start") : `at line ${step.line}: ${step.text}`}\n${failure?.message}`
+}
+
+function figures(result: RunResult | SimulationResult): string {
+  const statements = result.history.filter(({ outcome }) => outcome !== "step")
+  const failed = statements.filter(({ outcome }) => outcome !== "done").length
+  const seconds = ((result.history.at(-1)?.begunMs ?? 0) / 1000).toFixed(1)
+  const simulated = "trace" in result ? `, ${result.events} events, trace ${result.trace}` : ""
+  return `${statements.length} statements (${failed} met faults) in ${seconds} s${simulated}`
+}
+
+function commandLine(words: readonly string[], seed: number): string {
+  const quoted = words.map((word) => (/^[\w./,=:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`))
+  return `${import.meta.url.endsWith(".ts") ? "npm run belvedere --" : "npx belvedere"} ${quoted.join(" ")} --seed ${seed}`
+}
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`)
+}

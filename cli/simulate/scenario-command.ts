@@ -1,0 +1,54 @@
+// `belvedere scenario`: scenario files on the simulator, on processes or on containers.
+import { readFileSync } from "node:fs"
+import { Option } from "commander"
+import { onStopSignal } from "../../node/process/stop-signals.ts"
+import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
+import { runForReal } from "../../simulation/scenario/run-for-real.ts"
+import { simulate } from "../../simulation/scenario/simulate.ts"
+import { type SeedOptions, type Subject, runCommand, runSeeds, seedCommand } from "./run-seeds.ts"
+
+const TESTBEDS = ["simulator", "processes", "containers"] as const
+
+interface ScenarioOptions extends SeedOptions {
+  readonly on: (typeof TESTBEDS)[number]
+  readonly image: string
+}
+
+/** Sets the exit code. */
+export function runScenarioCommand(words: readonly string[]): Promise<void> {
+  return runCommand(seedCommand("scenario", "run scenario files, each on a cluster of its own, until one fails")
+    .argument("<files...>")
+    .addOption(new Option("--on <testbed>", "what the nodes are").choices(TESTBEDS).default("simulator"))
+    .option("--image <name>", "of containers; the engine is docker, or what CONTAINER_CLI says", "belvedere")
+    .action(runFiles), words)
+}
+
+async function runFiles(files: readonly string[], options: ScenarioOptions): Promise<void> {
+  const { on, image } = options
+  if (options.minimise !== undefined && on !== "simulator") throw new Error("only runs of the simulator can be minimised")
+  // A mistake in the last file is told before the first one runs.
+  const texts = new Map(files.map((file) => [file, readScenario(file)]))
+  const where = on === "simulator" ? [] : ["--on", on, ...(on === "containers" ? ["--image", image] : [])]
+  let run: Subject["run"] = (text, seed) => simulate(parseScenario(text), seed)
+  let isInterrupted = false
+  if (on !== "simulator") {
+    const interrupted = new Promise<void>((resolve) => onStopSignal(resolve)).then(() => (isInterrupted = true))
+    run = (text, seed) => runForReal(parseScenario(text), seed, { interrupted, ...(on === "containers" ? { image } : {}) })
+  }
+  for (const [file, text] of texts) {
+    const subject: Subject = { title: (seed) => `${file}, seed ${seed}`, text: () => text, run, words: ["scenario", file, ...where] }
+    if (!(await runSeeds(subject, options))) break
+  }
+  // The step that was interrupted may still be waiting.
+  if (isInterrupted) process.exit(1)
+}
+
+function readScenario(file: string): string {
+  const text = readFileSync(file, "utf8")
+  try {
+    parseScenario(text)
+  } catch (error) {
+    throw new Error(`${file}: ${(error as Error).message}`)
+  }
+  return text
+}

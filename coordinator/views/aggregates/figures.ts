@@ -1,0 +1,184 @@
+// The figures of a set of view entries: the view's aggregates over those that are visible, and a fingerprint of them.
+//
+// Law L8: two invisible entries never merge into a visible one, and entries with the same live part merge to that part. So where
+// replicas have equal fingerprints, the figures of any of them are the figures of their merged entries.
+import { type Accumulator, type Sign, readCount, writeCount } from "../../../cql/functions/accumulators.ts"
+import type { AggregateCall, Scope } from "../../../cql/select/select-expression.ts"
+import { RowReader } from "../../../cql/select/select-row-reader.ts"
+import { bindTerms } from "../../../cql/select/selection.ts"
+import { type GroupFigures, viewAggregates } from "../../../cql/select/view-aggregates.ts"
+import { NO_VALUES } from "../../../cql/terms/bind-variables.ts"
+import { expressionCql } from "../../../cql/select/expression-tree.ts"
+import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
+import { CELL_KIND, type Row } from "../../../data/row.ts"
+import { FLAG, decodeRow, encodeRow, itemFlags, itemSize } from "../../../data/row-format.ts"
+import type { Schema, TableSchema } from "../../../data/schema.ts"
+import { livePartOfEntry } from "../../../data/view-entry.ts"
+import { ViewVisibility } from "../../../data/view-visibility.ts"
+import { type Buffer, md5Text } from "../../../runtime/pure.ts"
+
+const LANES = 4
+export const FINGERPRINT_BYTES = 4 * LANES
+
+export class Figures implements GroupFigures {
+  /** Visible entries. */
+  rows = 0
+  /** Of these, the ones for which an argument of an aggregate failed. While there is one, `states` are not all there is to say. */
+  failures = 0
+  readonly states: readonly Accumulator[]
+  /** The sum of the MD5 of each visible entry's live part, in four lanes of 32 bits. */
+  readonly fingerprint = [0, 0, 0, 0]
+  /** The figures hold for readers from this second on and before that one: nothing expires in between. Not sent. */
+  fromSeconds = 0
+  untilSeconds = Infinity
+
+  constructor(states: readonly Accumulator[]) {
+    this.states = states
+  }
+
+  holdsAt(nowSeconds: number): boolean {
+    return this.fromSeconds <= nowSeconds && nowSeconds < this.untilSeconds
+  }
+
+  /** An estimate of its memory. */
+  get bytes(): number {
+    let bytes = 250
+    for (const state of this.states) bytes += 80 + (state.extraBytes ?? 0)
+    return bytes
+  }
+
+  /** Adds other entries, or takes out some of its own. False: a minimum or maximum went with them, and these figures are useless. */
+  merge(other: Figures, sign: Sign): boolean {
+    this.fromSeconds = Math.max(this.fromSeconds, other.fromSeconds)
+    this.untilSeconds = Math.min(this.untilSeconds, other.untilSeconds)
+    if (other.rows === 0) return true
+    this.rows += sign * other.rows
+    this.failures += sign * other.failures
+    for (let lane = 0; lane < LANES; lane++) this.addToLane(lane, sign * (other.fingerprint[lane] as number))
+    for (let index = 0; index < this.states.length; index++) {
+      if (!(this.states[index] as Accumulator).merge(other.states[index] as Accumulator, sign)) return false
+    }
+    return true
+  }
+
+  reset(): void {
+    if (this.rows > 0) for (const state of this.states) state.reset()
+    this.fingerprint.fill(0)
+    this.rows = this.failures = this.fromSeconds = 0
+    this.untilSeconds = Infinity
+  }
+
+  addToLane(lane: number, value: number): void {
+    this.fingerprint[lane] = ((this.fingerprint[lane] as number) + value) | 0
+  }
+
+  write(out: ByteWriter): void {
+    for (const lane of this.fingerprint) out.int32(lane)
+    writeCount(this.rows, out)
+    writeCount(this.failures, out)
+    for (const state of this.states) state.write(out)
+  }
+}
+
+const counters = new WeakMap<TableSchema, EntryCounter>()
+
+/** Makes figures of the entries of one view. */
+export class EntryCounter {
+  readonly view: TableSchema
+  readonly #calls: readonly AggregateCall[]
+  readonly #reader: RowReader
+  readonly #scope: Scope
+  readonly #visibility: ViewVisibility
+  readonly #singles: Figures[] = []
+  /** For each call, the first one with the same argument: `sum(n)` and `max(n)` evaluate it once. */
+  readonly #sameAs: readonly number[]
+  readonly #arguments: (Uint8Array | null)[][]
+  readonly #livePart = new ByteWriter()
+
+  /** REQUIRES: the view has groups. */
+  static of(view: TableSchema, schema: Schema): EntryCounter {
+    const counter = counters.get(view) ?? new EntryCounter(view, schema)
+    counters.set(view, counter)
+    return counter
+  }
+
+  private constructor(view: TableSchema, schema: Schema) {
+    const selection = viewAggregates(view, schema)
+    this.view = view
+    this.#calls = selection.aggregates
+    const texts = this.#calls.map(({ node }) => (node.kind === "function" ? node.arguments.map(expressionCql).join() : ""))
+    this.#sameAs = texts.map((text, index) => (this.#calls[index]?.arguments[0]?.term === undefined ? texts.indexOf(text) : index))
+    this.#arguments = texts.map(() => [null])
+    this.#reader = new RowReader(view, selection.fetched, selection.needsCells)
+    this.#scope = { row: this.#reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
+    this.#visibility = new ViewVisibility(view)
+  }
+
+  /** Of no entries. */
+  empty(): Figures {
+    return new Figures(this.#calls.map((call) => call.function.newState() as Accumulator))
+  }
+
+  /** Of one entry, valid until the slot is used again. Null: it changes no figures at any time, as a mask. */
+  single(slot: 0 | 1, key: Buffer, entry: Buffer, nowSeconds: number): Figures | null {
+    const figures = (this.#singles[slot] ??= this.empty())
+    figures.reset()
+    this.add(figures, key, entry, 0, nowSeconds)
+    return figures.rows === 0 && figures.fromSeconds === 0 ? null : figures
+  }
+
+  /** What `Figures.write` wrote. Throws CorruptionError. */
+  read(bytes: Buffer): Figures {
+    const reader = new ByteReader(bytes)
+    const figures = this.empty()
+    for (let lane = 0; lane < LANES; lane++) figures.addToLane(lane, reader.int32("fingerprint"))
+    figures.rows = readCount(reader)
+    figures.failures = readCount(reader)
+    for (const state of figures.states) state.read(reader)
+    if (reader.remaining > 0) reader.fail("the end of the figures")
+    return figures
+  }
+
+  /** Adds the merged entry at `bytes[at, …)` of the partition `key`, as a reader at `nowSeconds` sees it. */
+  add(into: Figures, key: Buffer, bytes: Buffer, at: number, nowSeconds: number): void {
+    const entry = (itemFlags(bytes, at) & FLAG.simple) === 0 ? decodeRow(new ByteReader(bytes, at)) : null
+    if (entry !== null) noteExpiries(into, entry, nowSeconds)
+    if (!this.#visibility.isVisible(key, bytes, at, nowSeconds)) return
+    into.rows++
+    const hash = md5Text(entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds))
+    for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
+    try {
+      this.#reader.partition(key)
+      this.#reader.row(bytes, at, nowSeconds)
+      for (let index = 0; index < this.#calls.length; index++) {
+        const first = this.#sameAs[index] as number
+        const values = this.#arguments[first] as (Uint8Array | null)[]
+        if (first === index) values[0] = this.#calls[index]?.arguments[0]?.evaluate(this.#scope) ?? null
+        into.states[index]?.add(values)
+      }
+    } catch {
+      // A division by zero, say. A write must not fail for it. Readers then scan the group.
+      into.failures++
+    }
+  }
+
+  /** What is dead is left out, since each replica purges it at a time of its own. */
+  #encodeLivePart(entry: Row, nowSeconds: number): Buffer {
+    this.#livePart.reset()
+    encodeRow(livePartOfEntry(this.view, entry, nowSeconds), this.#livePart)
+    return this.#livePart.view()
+  }
+}
+
+function wordOf(text: string, at: number): number {
+  return (text.charCodeAt(at) << 24) | (text.charCodeAt(at + 1) << 16) | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)
+}
+
+function noteExpiries(figures: Figures, { marker, cells }: Row, nowSeconds: number): void {
+  const note = (second: number): void => {
+    if (second > nowSeconds) figures.untilSeconds = Math.min(figures.untilSeconds, second)
+    else figures.fromSeconds = Math.max(figures.fromSeconds, second)
+  }
+  if (marker !== null) note(marker.expiresAt)
+  for (const cell of cells) if (cell.kind === CELL_KIND.expiring) note(cell.expiresAt)
+}

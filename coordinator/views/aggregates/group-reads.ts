@@ -1,0 +1,167 @@
+// The figures of one group at a consistency level: those of the entries that a read at that level would merge.
+//
+// 1. As many replicas as the level needs are asked for the spans of a stretch; at first for the group as one span.
+// 2. A span that all of them have, with one fingerprint, gives its figures (law L8, figures.ts).
+// 3. What lies between such spans is asked for again, one level lower. Below level 0 its entries are read and merged as usual.
+//
+// The total is a sum of disjoint parts, each read at the level. No part is ever corrected, so writes between the rounds do no harm.
+import { type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../../cql/errors.ts"
+import type { FiguresSink } from "../../../cql/select/view-aggregates.ts"
+import { clientErrorOf } from "../../../cql/unexpected.ts"
+import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
+import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { GROUP_LEVEL } from "../../../data/view-groups.ts"
+import { turnEnd } from "../../../runtime/clock.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterView } from "../../cluster/cluster-view.ts"
+import { validateForRead } from "../../cluster/consistency.ts"
+import type { Exchanges } from "../../reads/exchanges.ts"
+import type { ReadExchange } from "../../reads/read-exchange.ts"
+import type { ReadPath } from "../../reads/read-path.ts"
+import { chooseReplicas } from "../../reads/read-replicas.ts"
+import type { ReplicaLatency } from "../../reads/replica-latency.ts"
+import { caughtUpOr } from "../../requests/catch-up.ts"
+import type { Completion } from "../../requests/coordinator.ts"
+import type { CoordinatorDeps } from "../../requests/coordinator-deps.ts"
+import type { Trace } from "../../requests/trace.ts"
+import { type SentSpan, type Stretch, liveRows, receivedSpans, sliceOf, stretchOf } from "./figure-messages.ts"
+import { EntryCounter, FINGERPRINT_BYTES, type Figures } from "./figures.ts"
+import { type Boundary, compareEnds } from "./spans.ts"
+
+/** The level below the lowest spans. */
+const ENTRIES = -1
+
+export interface GroupReadParts {
+  readonly deps: CoordinatorDeps
+  readonly view: ClusterView
+  readonly exchanges: Exchanges
+  readonly latency: ReplicaLatency
+  readonly reads: ReadPath
+}
+
+interface Question extends Stretch {
+  readonly level: number
+}
+
+export class GroupRead {
+  readonly #parts: GroupReadParts
+  readonly #command: ReadCommand
+  readonly #consistency: Consistency
+  readonly #counter: EntryCounter
+  readonly #trace: Trace | null
+  readonly #total: Figures
+  /** INVARIANT: these, the questions under way and what is in `#total` are the whole group, and do not overlap. */
+  readonly #open: Question[]
+
+  /** REQUIRES: a command for the figures of a whole group. Throws InvalidRequestError for a level that is not for reads. */
+  constructor(parts: GroupReadParts, command: ReadCommand, consistency: Consistency) {
+    validateForRead(consistency)
+    this.#parts = parts
+    this.#command = command
+    this.#consistency = consistency
+    this.#counter = EntryCounter.of(command.table, parts.view.snapshot().schema)
+    this.#trace = parts.deps.router.tracing.trace
+    this.#total = this.#counter.empty()
+    this.#open = [{ ...stretchOf(command), level: GROUP_LEVEL }]
+  }
+
+  start(sink: FiguresSink, completion: Completion): void {
+    this.#read()
+      .then((figures) => sink.figures(figures))
+      .then(() => completion.done(null), (error: unknown) => completion.done(clientErrorOf(error)))
+  }
+
+  /** Null: the rows must be read. They give the reader the result, or the very error that it would get without figures. */
+  async #read(): Promise<Figures | null> {
+    try {
+      while (this.#open.length > 0) {
+        const questions = this.#open.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
+        await Promise.all(questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))))
+        // This node's own answers come at once: others are served in between, also when a statement reads thousands of groups.
+        await turnEnd(this.#parts.deps.clock)
+      }
+    } catch (error) {
+      if (error instanceof ReadFailureError) return null
+      throw error
+    }
+    return this.#total.failures === 0 ? this.#total : null
+  }
+
+  async #compare(question: Question): Promise<void> {
+    const { table } = this.#command
+    let { start } = question
+    for (const { end, figures } of align(table, await this.#ask(question))) {
+      if (figures === null) this.#open.push({ ...question, start, end, level: question.level - 1 })
+      else this.#total.merge(this.#counter.read(figures), 1)
+      start = end
+    }
+    if (compareEnds(table, start, question.end) < 0) this.#open.push({ ...question, start })
+  }
+
+  /** The answer of each replica that was needed. */
+  async #ask(question: Question): Promise<SentSpan[][]> {
+    const { deps, view, exchanges, latency } = this.#parts
+    const { keyspace } = this.#command.table
+    const snapshot = view.snapshot()
+    const owners = snapshot.placement(keyspace, question.token.high, question.token.low).read
+    const replicas = chooseReplicas(view, latency, keyspace, owners, this.#consistency)
+    if (replicas instanceof UnavailableError) throw replicas
+    const command = this.#commandFor(question)
+    const [exchange, error] = await new Promise<[ReadExchange, RequestError | null]>((resolve) => {
+      deps.router.tracing.run(this.#trace, () => {
+        exchanges.start(command, this.#consistency, replicas, false, { exchanged: (...outcome) => resolve(outcome) })
+      })
+    })
+    if (error === null) return exchange.answers.map(({ bytes }) => receivedSpans(bytes))
+    if (exchange.staleEpoch <= snapshot.epoch) throw error
+    await caughtUpOr(deps, exchange.staleEpoch, error)
+    return this.#ask(question)
+  }
+
+  #merge(question: Question): Promise<void> {
+    const { deps, reads } = this.#parts
+    this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
+    let rows = 0
+    const sink = liveRows((bytes, from) => {
+      if (rows === deps.sizes.groupCommandEntries) return
+      this.#counter.add(this.#total, question.key, bytes, from, this.#command.nowSeconds)
+      if (++rows < deps.sizes.groupCommandEntries) return
+      const start = Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
+      if (compareEnds(this.#command.table, start, question.end) < 0) this.#open.push({ ...question, start })
+    })
+    return new Promise((resolve, reject) => {
+      const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
+      deps.router.tracing.run(this.#trace, () => reads.read(this.#commandFor(question), this.#consistency, sink, completion))
+    })
+  }
+
+  #commandFor(question: Question): ReadCommand {
+    const { table, nowSeconds } = this.#command
+    const { token, key, level } = question
+    return {
+      table, nowSeconds, target: { kind: "partition", token, key }, slices: [sliceOf(question)], reversed: false, after: null,
+      limit: this.#parts.deps.sizes.groupCommandEntries, perPartitionLimit: NO_LIMIT,
+      figures: level === ENTRIES ? undefined : level,
+    }
+  }
+}
+
+/**
+ * Cuts the answers where all of them have a boundary, and where the shortest ends. `figures`: of the part up to `end`, when it is one
+ * span with one fingerprint everywhere; else null. Uses the answers up.
+ */
+function* align(view: TableSchema, answers: SentSpan[][]): Generator<{ readonly end: Boundary; readonly figures: Buffer | null }> {
+  for (const spans of answers) spans.reverse()
+  for (let startsTogether = true, isLast = false; !isLast; ) {
+    const heads = answers.map((spans) => spans.at(-1) as SentSpan)
+    const { end, figures } = heads.reduce((least, head) => (compareEnds(view, head.end, least.end) < 0 ? head : least))
+    const ending = answers.filter((spans) => compareEnds(view, (spans.at(-1) as SentSpan).end, end) === 0)
+    for (const spans of ending) spans.pop()
+    isLast = ending.some((spans) => spans.length === 0)
+    const endsTogether = ending.length === answers.length
+    const isEqual = heads.every((head) => head.figures.compare(figures, 0, FINGERPRINT_BYTES, 0, FINGERPRINT_BYTES) === 0)
+    if (endsTogether || isLast) yield { end, figures: startsTogether && endsTogether && isEqual ? figures : null }
+    startsTogether = endsTogether
+  }
+}

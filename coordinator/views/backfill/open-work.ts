@@ -1,0 +1,106 @@
+// What one walk over base rows owes a view and has not discharged yet: in shipments, and in the outbox.
+import { type ByteWriter, copyOf } from "../../../data/bytes.ts"
+import { DEFAULT_SIZES } from "../../../data/internal-sizes.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import { BuildSink, type Debtor } from "./build-sink.ts"
+import type { FailedRows } from "../entries/failed-rows.ts"
+import type { Outbox } from "../outbox/outbox.ts"
+import type { Shipment, Shipments } from "./shipments.ts"
+
+export interface OpenWorkOptions {
+  readonly metadata: Pick<ClusterMetadata, "current">
+  readonly outbox: Outbox
+  readonly failedRows: FailedRows
+  /** Null: everything goes through the outbox, where it counts as backlog. */
+  readonly shipments: Shipments | null
+  /** Of the obligations and shipped entries that are open. The outbox bounds the entries that it builds itself. */
+  readonly maxOpenBytes?: number
+}
+
+export class OpenWork implements Debtor {
+  readonly sink: BuildSink
+  readonly #base: TableSchema
+  readonly #view: TableSchema
+  readonly #options: OpenWorkOptions
+  #gathering: Shipment | null = null
+  /** Owners that were too slow once would be sent everything twice. */
+  #hasShipmentFailed = false
+  #open = 0
+  #openBytes = 0
+  #gatheredBytes = 0
+  #limit = 0
+  #wake: (() => void) | null = null
+
+  constructor(base: TableSchema, view: TableSchema, options: OpenWorkOptions) {
+    const { schema } = options.metadata.current()
+    this.#base = schema.tableById(base.id) ?? base
+    this.#view = schema.tableById(view.id) ?? view
+    this.#options = options
+    this.sink = new BuildSink(this.#base, this.#view, this, options.failedRows)
+  }
+
+  takesEntry(): boolean {
+    const { metadata, shipments } = this.#options
+    const snapshot = metadata.current()
+    if (this.#gathering?.snapshot === snapshot && !this.#gathering.isFull) return true
+    this.#ship()
+    const isAltered = [this.#base, this.#view].some((table) => snapshot.schema.tableById(table.id) !== table)
+    if (shipments === null || isAltered || this.#hasShipmentFailed) return false
+    this.#gathering = shipments.begin(this.#view.keyspace)
+    return true
+  }
+
+  owe(obligation: ByteWriter, entry: ByteWriter | null): void {
+    this.#open++
+    if (entry !== null && this.#gathering !== null) {
+      this.#gathering.add(obligation, entry)
+      this.#gatheredBytes += obligation.length + entry.length
+    } else this.#toOutbox(copyOf(obligation.buffer, 0, obligation.length))
+  }
+
+  /** Resolves once at most `limit` obligations are open, within the limit in bytes. */
+  below(limit: number): Promise<void> | void {
+    this.#ship()
+    this.#limit = limit
+    if (this.#hasRoom) return
+    return new Promise((resolve) => {
+      this.#wake = resolve
+    })
+  }
+
+  #ship(): void {
+    const shipment = this.#gathering
+    if (shipment === null) return
+    this.#gathering = null
+    const bytes = this.#gatheredBytes
+    this.#gatheredBytes = 0
+    this.#openBytes += bytes
+    void this.#options.shipments?.send(shipment).then((isTaken) => {
+      this.#hasShipmentFailed ||= !isTaken
+      if (!isTaken) for (const obligation of shipment.obligations()) this.#toOutbox(obligation)
+      this.#discharged(isTaken ? shipment.entries : 0, bytes)
+    })
+  }
+
+  #toOutbox(obligation: Buffer): void {
+    const bytes = obligation.length
+    this.#openBytes += bytes
+    this.#options.outbox.addBuilt(obligation, () => this.#discharged(1, bytes))
+  }
+
+  get #hasRoom(): boolean {
+    const { maxOpenBytes = DEFAULT_SIZES.viewBuildBytes } = this.#options
+    return this.#open <= this.#limit && this.#openBytes <= maxOpenBytes
+  }
+
+  #discharged(count: number, bytes: number): void {
+    this.#open -= count
+    this.#openBytes -= bytes
+    if (!this.#hasRoom || this.#wake === null) return
+    const wake = this.#wake
+    this.#wake = null
+    wake()
+  }
+}

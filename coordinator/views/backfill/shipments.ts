@@ -1,0 +1,120 @@
+// The first try of a build: entries that the walk has made go to their owners together, with one wait for all of them. The outbox would
+// keep an object for each and read its row a second time. Nothing is repeated here: of a shipment that is not taken whole by everybody,
+// in time and under unchanged ownership, each obligation goes to the outbox (open-work.ts).
+//
+// The messages are the outbox's (delivery.ts), and leave as its do: when all that they were built from is durable.
+import { ByteWriter, copyOf } from "../../../data/bytes.ts"
+import type { LocalStore } from "../../../data/local-store.ts"
+import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import type { Buffer } from "../../../runtime/pure.ts"
+import type { Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
+import { BatchWriters, MAX_BATCH_BYTES, RESEND_AFTER_MS } from "../outbox/outbox-batch.ts"
+import type { Delivery } from "../outbox/outbox-sender.ts"
+
+export interface ShipmentsOptions {
+  readonly self: number
+  readonly store: () => LocalStore
+  readonly current: () => Snapshot
+  readonly liveness: Liveness
+  readonly clock: Clock
+  readonly delivery: Delivery
+  /** One that no other batch to this node has. */
+  readonly nextNumber: (target: number) => number
+}
+
+/** REQUIRES: all entries are built under `snapshot`, and are fewer than 65,536. */
+export class Shipment {
+  readonly snapshot: Snapshot
+  readonly keyspace: string
+  readonly builtAtMicros: number
+  readonly byOwner = new Map<number, { entries: number; readonly bytes: ByteWriter }>()
+  isFull = false
+  readonly #writers: BatchWriters
+  readonly #obligations = new ByteWriter(4096)
+  readonly #ends: number[] = []
+
+  constructor(snapshot: Snapshot, keyspace: string, builtAtMicros: number, writers: BatchWriters) {
+    this.snapshot = snapshot
+    this.keyspace = keyspace
+    this.builtAtMicros = builtAtMicros
+    this.#writers = writers
+  }
+
+  get entries(): number {
+    return this.#ends.length
+  }
+
+  /** Both are copied. */
+  add(obligation: ByteWriter, entry: ByteWriter): void {
+    this.#obligations.copy(obligation.buffer, 0, obligation.length)
+    this.#ends.push(this.#obligations.length)
+    for (const owner of this.snapshot.placement(this.keyspace, mutationTokenHigh(entry.buffer), mutationTokenLow(entry.buffer)).write) {
+      let batch = this.byOwner.get(owner)
+      if (batch === undefined) this.byOwner.set(owner, (batch = { entries: 0, bytes: this.#writers.take() }))
+      batch.entries++
+      batch.bytes.copy(entry.buffer, 0, entry.length)
+      this.isFull ||= batch.bytes.length > MAX_BATCH_BYTES
+    }
+  }
+
+  obligations(): Buffer[] {
+    return this.#ends.map((end, index) => copyOf(this.#obligations.buffer, this.#ends[index - 1] ?? 0, end))
+  }
+}
+
+export class Shipments {
+  readonly #options: ShipmentsOptions
+  readonly #writers = new BatchWriters()
+  /** By owner and number of the batch. */
+  readonly #awaited = new Map<string, (isTaken: boolean) => void>()
+  #stopped = false
+
+  constructor(options: ShipmentsOptions) {
+    this.#options = options
+  }
+
+  stop(): void {
+    this.#stopped = true
+  }
+
+  begin(keyspace: string): Shipment {
+    return new Shipment(this.#options.current(), keyspace, this.#options.clock.nowMicros(), this.#writers)
+  }
+
+  /** True: every entry is durable at all who own it now. */
+  async send(shipment: Shipment): Promise<boolean> {
+    const { self, current, liveness, delivery, nextNumber } = this.#options
+    const { snapshot, keyspace, builtAtMicros, byOwner } = shipment
+    const hasSameOwners = (): boolean => current().placement(keyspace, 0, 0).since === snapshot.placement(keyspace, 0, 0).since
+    const store = this.#options.store()
+    await new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve))
+    if (this.#stopped || !hasSameOwners() || ![...byOwner.keys()].every((owner) => owner === self || liveness.isAlive(owner))) return false
+    const answers = [...byOwner].map(([target, { entries, bytes }]) => {
+      const number = nextNumber(target)
+      const answer = this.#answerTo(`${target} ${number}`)
+      delivery.transmit({ target, number, entries, builtAtMicros, epoch: snapshot.epoch, trace: null }, bytes.view())
+      this.#writers.giveBack(bytes)
+      return answer
+    })
+    return !(await Promise.all(answers)).includes(false) && hasSameOwners()
+  }
+
+  /** As Outbox.answered. */
+  answered(target: number, number: number, refused: readonly number[]): void {
+    if (this.#awaited.size > 0) this.#awaited.get(`${target} ${number}`)?.(refused.length === 0)
+  }
+
+  #answerTo(batch: string): Promise<boolean> {
+    const { clock } = this.#options
+    return new Promise((resolve) => {
+      const end = (isTaken: boolean): void => {
+        clock.cancel(timer)
+        this.#awaited.delete(batch)
+        resolve(isTaken)
+      }
+      const timer = clock.after(RESEND_AFTER_MS, () => end(false))
+      this.#awaited.set(batch, end)
+    })
+  }
+}

@@ -1,0 +1,82 @@
+// Refuses rows that a view of their table could not hold, whose key there would be longer than a key may be, and values that
+// Cassandra's older indexes would not take. Only the client can be told; a replica takes whatever another one took.
+import { InvalidRequestError } from "../../../cql/errors.ts"
+import { ByteReader } from "../../../data/bytes.ts"
+import { MAX_SHORT_CLUSTERING, itemClusteringSize } from "../../../data/clustering-size.ts"
+import { mutationKey, visitMutation } from "../../../data/mutation.ts"
+import { visitTerms } from "../../../data/index-terms.ts"
+import { MAX_KEY_SIZE, partitionKeyValues } from "../../../data/partition-key.ts"
+import { FLAG, decodeClustering, decodeRangeTombstone, decodeRow, itemFlags } from "../../../data/row-format.ts"
+import type { Row } from "../../../data/row.ts"
+import type { Schema, TableSchema } from "../../../data/schema.ts"
+import { viewKeyExcess } from "../../../data/view-entry.ts"
+import { viewShape } from "../../../data/view-shape.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL, outdatedMessage } from "../../cluster/features.ts"
+
+const NO_VALUE = Buffer.alloc(0)
+/** A mutation with everything of which a longer key can be made is longer than this; shorter ones need no check. */
+export const SUSPECT_BYTES = MAX_KEY_SIZE - 256
+
+/** Throws InvalidRequestError. `mutations`: `count` of them, one behind the other. */
+export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<Schema, "tableById">): void {
+  if (mutations.length < SUSPECT_BYTES) return
+  const reader = new ByteReader(mutations)
+  for (let left = count; left > 0; left--) {
+    const key = mutationKey(mutations.subarray(reader.at))
+    let table: TableSchema | null = null
+    visitMutation(reader, {
+      update(id) {
+        table = schema.tableById(id)
+      },
+      item(bytes, from, to) {
+        if (table === null || (itemFlags(bytes, from) & FLAG.range) !== 0 || table.views.length + table.indexes.length === 0) return
+        const row = decodeRow(new ByteReader(bytes, from, to))
+        checkIndexes(table, key, row)
+        if (!row.isStatic) checkViews(table, key, row)
+      },
+    })
+  }
+}
+
+/** Throws InvalidRequestError for a clustering that a node of an older release would misread. */
+export function checkLongClusterings(mutations: Buffer, count: number, metadata: ClusterMetadata): void {
+  const outdated = mutations.length < SUSPECT_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  if (outdated === null) return
+  const item = (bytes: Buffer, from: number, to: number): void => {
+    const isRange = (itemFlags(bytes, from) & FLAG.range) !== 0
+    const endSize = isRange ? decodeRangeTombstone(new ByteReader(bytes, from, to)).end.length : 0
+    if (Math.max(itemClusteringSize(bytes, from), endSize) <= MAX_SHORT_CLUSTERING) return
+    const what = `A clustering key of more than ${MAX_SHORT_CLUSTERING} bytes, counting 4 for each column,`
+    throw new InvalidRequestError(outdatedMessage(outdated, what))
+  }
+  const reader = new ByteReader(mutations)
+  for (let left = count; left > 0; left--) visitMutation(reader, { update() {}, item })
+}
+
+function checkIndexes(table: TableSchema, key: Buffer, row: Row): void {
+  for (const index of table.indexes) {
+    // Keys are short enough, or refused as keys.
+    if (index.isStorageAttached || index.column.kind === "partition_key" || index.column.kind === "clustering") continue
+    visitTerms(table, index, key, row, (term) => {
+      if (term.length < MAX_KEY_SIZE) return
+      const place = `${index.name} on ${table.keyspace}.${table.name}(${index.column.name})`
+      throw new InvalidRequestError(`Cannot index value of size ${term.length} for index ${place} (maximum allowed size=${MAX_KEY_SIZE})`)
+    })
+  }
+}
+
+function checkViews(table: TableSchema, key: Buffer, row: Row): void {
+  if (table.views.length === 0) return
+  const primaryKey = [...partitionKeyValues(table, key), ...decodeClustering(row.clustering)]
+  const columns = [...table.partitionKey, ...table.clustering]
+  const values = new Map<number, Uint8Array | undefined>(columns.map(({ id }, index) => [id, primaryKey[index]]))
+  for (const { column, path, value } of row.cells) if (path === null) values.set(column, value ?? NO_VALUE)
+  for (const view of table.views) {
+    const shape = viewShape(view)
+    const viewKey = shape.keyColumns.map((id) => values.get(id) ?? NO_VALUE)
+    const excess = viewKeyExcess(viewKey, shape)
+    if (excess !== null) throw new InvalidRequestError(`Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`)
+  }
+}

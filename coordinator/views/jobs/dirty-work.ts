@@ -1,0 +1,147 @@
+// Works off this node's dirty ranges (dirty-ranges.ts), once all owners of the view's keyspace are up and no range moves:
+//
+// 1. Every row of the untold buckets is owed again at its current key. These are ordinary messages: they age (F1) and count for F3.
+// 2. All nodes scrub the dirty buckets (dirty-scrubs.ts). Only that finds ghosts at keys that rows had before, and clears the marks.
+//
+// What fails is tried again after a pause that doubles: a row that never stops changing must not keep the cluster scrubbing.
+// Likewise, late writes (known-gaps.ts) are worked off once a minute at most. WAIT FOR VIEW skips both pauses.
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
+import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
+import type { Clock, Timer } from "../../../runtime/clock.ts"
+import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import type { DirtyScrubs } from "../scrub/dirty-scrubs.ts"
+import { scrubObstacle } from "../scrub/scrub-pass.ts"
+import type { ViewManager } from "../view-manager.ts"
+import { allViews, baseTableOf } from "../state/view-state.ts"
+
+const LOOK_MS = 5000
+const LONGEST_PAUSE_MS = 3_600_000
+const LATE_PAUSE_MS = 60_000
+/** Late writes that never end keep the cluster scrubbing for a tenth of the time at most. */
+const LATE_PAUSE_PER_WORK = 9
+
+export interface DirtyWorkOptions {
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly clock: Clock
+  readonly views: Pick<ViewManager, "dirty" | "gaps" | "tellAgain">
+  readonly scrubs: DirtyScrubs
+  readonly log: (line: string) => void
+  readonly reportBug: ReportBug
+}
+
+export class DirtyWork {
+  readonly #options: DirtyWorkOptions
+  readonly #running = new Map<TableId, Promise<boolean>>()
+  readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
+  /** By view: late writes alone start no work before this time. */
+  readonly #lateDueMs = new Map<TableId, number>()
+  #timer: Timer | null = null
+  #unsubscribe: (() => void) | null = null
+
+  constructor(options: DirtyWorkOptions) {
+    this.#options = options
+    options.scrubs.onHurry((view) => {
+      if (!this.#running.has(view)) void this.workOff(view)
+    })
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#options.metadata.subscribe(() => this.#noteOwners())
+    this.#noteOwners()
+    this.#look()
+  }
+  stop(): void {
+    this.#unsubscribe?.()
+    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+    this.#timer = null
+  }
+
+  /** True when all that this node had marked of the view at the call is clean. False: it cannot be done now. */
+  workOff(view: TableId): Promise<boolean> {
+    const work = Promise.resolve(this.#running.get(view))
+      .then(() => this.#work(view))
+      .catch((error: unknown) => this.#failed(error))
+      .finally(() => this.#running.get(view) === work && this.#running.delete(view))
+    this.#running.set(view, work)
+    return work
+  }
+
+  #noteOwners(): void {
+    const { metadata, views } = this.#options
+    const snapshot = metadata.current()
+    const since = new Map<TableId, number>()
+    for (const { name, tables } of snapshot.schema.keyspaces.values()) {
+      for (const { immediateViews } of tables.values()) for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
+    }
+    // If the file is not written, the next start finds the older owners in it and marks again.
+    views.dirty.ownersAre(since).catch((error: unknown) => this.#failed(error))
+  }
+
+  #look(): void {
+    const { clock, metadata } = this.#options
+    this.#timer = clock.after(LOOK_MS, () => this.#look())
+    for (const { id: view } of allViews(metadata.current()).filter((each) => this.#hasWork(each))) {
+      const pause = this.#pauses.get(view)
+      if (this.#ready(view) === null) this.#pauses.delete(view)
+      else if (!this.#running.has(view) && clock.monotonicMs() >= (pause?.untilMs ?? 0)) {
+        void this.workOff(view).then((isClean) => {
+          const ms = Math.min(LONGEST_PAUSE_MS, 2 * (pause?.ms ?? LOOK_MS / 2))
+          if (isClean) this.#pauses.delete(view)
+          else this.#pauses.set(view, { ms, untilMs: clock.monotonicMs() + ms })
+        })
+      }
+    }
+  }
+
+  #hasWork(view: TableSchema): boolean {
+    const { clock, views: { dirty, gaps } } = this.#options
+    if (dirty.of(view.id).dirty !== 0n) return true
+    const isDue = gaps.hasLostFiles(view.id) || clock.monotonicMs() >= (this.#lateDueMs.get(view.id) ?? 0)
+    return isDue && gaps.of(view) !== 0n
+  }
+
+  /** Null: the view cannot be worked on now. */
+  #ready(id: TableId): TableSchema | null {
+    const { metadata, liveness } = this.#options
+    const snapshot = metadata.current()
+    const view = snapshot.schema.tableById(id)
+    if (this.#timer === null || view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null) return null
+    return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
+  }
+
+  async #work(id: TableId): Promise<boolean> {
+    const { metadata, clock, views, scrubs, log } = this.#options
+    const known = metadata.current().schema.tableById(id)
+    if (views.dirty.of(id).dirty === 0n && (known === null || views.gaps.of(known) === 0n)) return true
+    const view = this.#ready(id)
+    const base = view === null ? null : baseTableOf(metadata.current(), view)
+    if (view === null || base === null) return false
+    const startMs = clock.monotonicMs()
+    const ownersSince = (): number => metadata.current().placement(view.keyspace, 0, 0).since
+    const since = ownersSince()
+    // A whole move may come between two looks: whoever has left with it will never answer.
+    const goesOn = (): boolean => this.#ready(id) !== null && ownersSince() === since
+    const claim = await views.gaps.claim(base, id)
+    if (claim.untold !== 0n) {
+      log(`Sending the dirty ranges of ${view.keyspace}.${view.name} again`)
+      if (!(await views.tellAgain(view, claim.untold, goesOn))) return false
+      await claim.told()
+    }
+    if (!(await scrubs.scrub(id, claim.dirty, ownersOf(metadata.current(), view.keyspace), goesOn))) return false
+    await claim.scrubbed()
+    const endMs = clock.monotonicMs()
+    this.#lateDueMs.set(id, endMs + Math.max(LATE_PAUSE_MS, LATE_PAUSE_PER_WORK * (endMs - startMs)))
+    log(`The dirty ranges of ${view.keyspace}.${view.name} are scrubbed`)
+    return true
+  }
+
+  #failed(error: unknown): false {
+    const kind = kindOfError(error)
+    if (kind === "sharedState") throw error
+    if (kind === "request") this.#options.reportBug(error, "dirty ranges of a view")
+    return false
+  }
+}

@@ -1,0 +1,306 @@
+// This node's share of one job: the entries of the view that lie here, then the base rows of which it is the first replica
+// (scrub/scrub-walk.ts). A job that brings a view up to date which is not immediate has only the base rows, and moves
+// each of them as a whole (scrub/row-refresh.ts).
+//
+// 1. The share is a list of steps, each a token range, which depends on nothing but the job and the owners of ranges. With other owners it
+//    begins again.
+// 2. While a node is down, ranges move or the view is being built, it waits. After an error it goes on from the last page.
+// 3. Steps that left entries unsettled are done again in another round, once those that are held have been replaced.
+// 4. What it has mended is made durable before a checkpoint, and before the metadata log is told of the end.
+import type { LocalStore } from "../../../data/local-store.ts"
+import type { Epoch, TableSchema } from "../../../data/schema.ts"
+import { commonRange, fractionWalked, restOf } from "../../../data/token.ts"
+import type { Token, TokenRange } from "../../../data/topology.ts"
+import { isInScope } from "../../../data/view-scope.ts"
+import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import type { ClusterMetadata, Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { ALL_BUCKETS, type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
+import { type JobCounts, NO_JOB_COUNTS, type ViewJob, sumCounts } from "../../cluster/view-jobs.ts"
+import { CHECKPOINT_MS, type Checkpoints } from "../state/checkpoints.ts"
+import { type EntryPlace, baseKeyOf } from "../scrub/entry-scrub.ts"
+import { JobPace, type JobProgress } from "../state/job-pace.ts"
+import type { RefreshRound } from "../scrub/row-refresh.ts"
+import { mismatchIn } from "../scrub/scrub-finding.ts"
+import { rangesOf, scrubObstacle } from "../scrub/scrub-pass.ts"
+import { MAX_FINDINGS, MAX_FINDINGS_BYTES, type ScrubCounts, type WalkOrder, noCounts } from "../scrub/scrub-walk.ts"
+import type { Scrubber } from "../scrub/scrubber.ts"
+import { baseTableOf, isUnchanged, storedViews } from "../state/view-state.ts"
+
+const RETRY_MS = 250
+const AFTER_ERROR_MS = 1000
+/** Rounds that settle nothing more before the rest is given up: a row may never stop changing. */
+const MAX_IDLE_ROUNDS = 2
+
+export interface ShareDeps {
+  readonly self: number
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly clock: Clock
+  readonly store: LocalStore
+  readonly scrubber: Scrubber
+  readonly reportBug: ReportBug
+}
+
+/** JSON. */
+interface Place {
+  readonly ringEpoch: Epoch
+  /** Steps by their numbers: those that are left of this round, and those for the next. */
+  readonly left: readonly number[]
+  readonly again: readonly number[]
+  /** Reached in the first of `left`. */
+  readonly token: Token | null
+  readonly counts: JobCounts
+  /** The fewest entries that a round has left unsettled; null in the first round. */
+  readonly leastUnsettled: number | null
+  readonly idleRounds: number
+}
+
+export interface ShareCheckpoint {
+  readonly place: Place
+  readonly findings: readonly string[]
+}
+
+export interface ShareReport extends JobProgress {
+  readonly counts?: JobCounts
+  /** What it waits for; null: it works. */
+  readonly waitsFor?: string | null
+}
+
+interface Step extends TokenRange {
+  readonly of: "view" | "base"
+  readonly view: TableSchema
+  readonly base: TableSchema
+}
+
+/** What a share goes by until a definition or an owner changes. */
+interface Work {
+  /** The view, or both sides of a join. */
+  readonly views: readonly TableSchema[]
+  readonly within: Buckets
+  readonly steps: readonly Step[]
+  readonly goesOn: () => boolean
+}
+
+export class JobShare {
+  /** Lines of JSON (scrub/scrub-finding.ts), in the order in which they were found. */
+  readonly findings: Set<string>
+  readonly #job: ViewJob
+  readonly #deps: ShareDeps
+  readonly #checkpoints: Checkpoints<ShareCheckpoint>
+  readonly #pace: JobPace
+  #place: Place
+  #findingsBytes = 0
+  #savedMs: number
+  #waitsFor: string | null = null
+  #isStopped = false
+  /** Of the current round, if the job goes by row. */
+  #refresh: RefreshRound | null = null
+
+  constructor(job: ViewJob, deps: ShareDeps, checkpoints: Checkpoints<ShareCheckpoint>) {
+    this.#job = job
+    this.#deps = deps
+    this.#checkpoints = checkpoints
+    this.#pace = new JobPace(job.id, deps)
+    this.#place = checkpoints.get(job.id)?.place ?? beginning(-1, [])
+    this.findings = new Set(checkpoints.get(job.id)?.findings)
+    for (const { length } of this.findings) this.#findingsBytes += length
+    this.#savedMs = deps.clock.monotonicMs()
+  }
+
+  get report(): ShareReport {
+    return { ...this.#pace.progress, counts: this.#place.counts, waitsFor: this.#waitsFor }
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Until `stop`: a share that is reported is owed again when owners change before the job has ended. */
+  async run(): Promise<void> {
+    const { self, metadata, clock, reportBug } = this.#deps
+    while (!this.#isStopped) {
+      const snapshot = metadata.current()
+      const isReported = snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[self]?.ringEpoch === snapshot.ringEpoch
+      try {
+        const work = isReported ? null : this.#workOf(snapshot)
+        if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
+        await clock.sleep(RETRY_MS)
+      } catch (error) {
+        if (kindOfError(error) === "sharedState") throw error
+        if (kindOfError(error) === "request") reportBug(error, `job ${this.#job.id}`)
+        this.#waitsFor = error instanceof Error ? error.message : String(error)
+        await clock.sleep(AFTER_ERROR_MS)
+      }
+    }
+  }
+
+  /** Null: nothing can be done now. */
+  #workOf(snapshot: Snapshot): Work | null {
+    const { self, metadata, liveness } = this.#deps
+    const { refresh } = this.#job
+    const view = snapshot.schema.tableById(this.#job.view)
+    if (view === null) return null
+    const views = storedViews(snapshot, view)
+    const bases = views.flatMap((each) => baseTableOf(snapshot, each) ?? [])
+    const owners = ownersOf(snapshot, view.keyspace)
+    const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
+    const down = owners.find(isDown)
+    this.#waitsFor = down === undefined ? scrubObstacle(snapshot, views) : `${snapshot.nodes.get(down)?.listenAddress} is down`
+    if (this.#waitsFor !== null) return null
+    const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
+    const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
+    if (this.#place.ringEpoch !== snapshot.ringEpoch) {
+      this.#place = beginning(snapshot.ringEpoch, steps)
+      this.#clearFindings()
+    }
+    const goesOn = (): boolean =>
+      !this.#isStopped && bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) && !owners.some(isDown)
+    return { views, within, steps, goesOn }
+  }
+
+  /** False: interrupted. */
+  async #rounds(work: Work): Promise<boolean> {
+    for (;;) {
+      for (const number of this.#place.left) {
+        if (!(await this.#step(work, number))) return false
+        this.#place = { ...this.#place, left: this.#place.left.slice(1), token: null }
+      }
+      this.#endRound()
+      const { again, counts, leastUnsettled } = this.#place
+      const isBetter = counts.unsettled < (leastUnsettled ?? Infinity)
+      const idleRounds = this.#place.idleRounds + (isBetter ? 0 : 1)
+      if (again.length === 0) return true
+      if (idleRounds >= MAX_IDLE_ROUNDS) {
+        // The end of a catch-up says that the view has everything.
+        if (this.#job.isCatchUp !== true) return true
+        await this.#deps.clock.sleep(AFTER_ERROR_MS)
+      }
+      if (!this.#job.isDryRun && !(await this.#untilReplaced(work))) return false
+      this.#place = {
+        ...this.#place, left: again, again: [], counts: { ...counts, unsettled: 0 },
+        idleRounds, leastUnsettled: isBetter ? counts.unsettled : leastUnsettled,
+      }
+    }
+  }
+
+  #endRound(): void {
+    this.#refresh?.close()
+    this.#refresh = null
+  }
+
+  async #step({ within, steps, goesOn }: Work, number: number): Promise<boolean> {
+    const { kind, isDryRun, concurrency, scope } = this.#job
+    const { walk, refresh } = this.#deps.scrubber
+    const step = steps[number] as Step
+    const { view, base } = step
+    const range = restOf(step, this.#place.token ?? step.start)
+    const counts = noCounts()
+    const rest = (token: Token, rows: number): Promise<boolean> => {
+      this.#pace.reached(this.#place.leastUnsettled === null ? fractionWalked(steps, number, token) : 1)
+      return this.#pace.rest(rows, goesOn)
+    }
+    const page = async (token: Token, rows: number): Promise<boolean> => {
+      this.#note(number, token, counts)
+      Object.assign(counts, noCounts(), { findingsBytes: 0 })
+      if (this.#deps.clock.monotonicMs() - this.#savedMs >= CHECKPOINT_MS) await this.#save()
+      return rest(token, rows)
+    }
+    const wants = (place: EntryPlace): boolean => {
+      if (scope === undefined) return true
+      const { key, clustering } = scope.of === "view" ? place : baseKeyOf(base, place)
+      return isInScope(scope, scope.of === "view" ? view : base, key, clustering)
+    }
+    if (range === null || this.#isSuperseded()) return true
+    if (!(await rest(range.start, 0))) return false
+    const order: WalkOrder = { mends: !isDryRun, counts, within, concurrency, wants, page }
+    const withKind: WalkOrder = kind === "prune" ? { ...order, only: "ghosts" } : order
+    if (this.#job.isByRow === true) {
+      this.#refresh ??= refresh.round(base, view)
+      return this.#refresh.walk(range, { ...withKind, isScopeOfView: scope?.of === "view" })
+    }
+    if (step.of === "base") return walk.fromBase(base, [view], range, { ...order, only: "absent" })
+    return walk.fromView(view, range, withKind)
+  }
+
+  /** The catch-up that the metadata log starts after a move goes by entry. One that goes by row does its work. */
+  #isSuperseded(): boolean {
+    const isCatchUp = (job: ViewJob): boolean => job.view === this.#job.view && job.isCatchUp === true
+    if (!isCatchUp(this.#job) || this.#job.isByRow === true) return false
+    return this.#deps.metadata.current().viewJobs.jobs.some((job) => isCatchUp(job) && job.isByRow === true)
+  }
+
+  /** Adds what a page has found. What a later round, or a page that is read twice, finds again counts once. */
+  #note(number: number, token: Token, { checked, held, unsure, mismatches, findings }: ScrubCounts): void {
+    for (const finding of findings) {
+      if (this.findings.has(finding)) mismatches[mismatchIn(finding)]--
+      else if (this.findings.size < MAX_FINDINGS && this.#findingsBytes < MAX_FINDINGS_BYTES) {
+        this.findings.add(finding)
+        this.#findingsBytes += finding.length
+      }
+    }
+    const { again, counts } = this.#place
+    const unsettled = held + unsure
+    this.#place = {
+      ...this.#place, token, counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
+      again: unsettled === 0 || again.includes(number) ? again : [...again, number],
+    }
+  }
+
+  #clearFindings(): void {
+    this.findings.clear()
+    this.#findingsBytes = 0
+  }
+
+  async #untilReplaced({ views, goesOn }: Work): Promise<boolean> {
+    const { clock, scrubber: { entries } } = this.#deps
+    while (views.some(({ id }) => entries.heldOf(id) > 0) && goesOn()) {
+      this.#waitsFor = "entries that the base table never had are replaced two minutes after they were found"
+      await clock.sleep(AFTER_ERROR_MS)
+      await entries.replaceHeld()
+    }
+    this.#waitsFor = null
+    return goesOn()
+  }
+
+  async #save(): Promise<void> {
+    await this.#durable()
+    if (!this.#isStopped) await this.#checkpoints.set(this.#job.id, { place: this.#place, findings: this.#job.isDryRun ? [...this.findings] : [] })
+    this.#savedMs = this.#deps.clock.monotonicMs()
+  }
+
+  async #end(): Promise<void> {
+    const { self, metadata, clock } = this.#deps
+    const { counts, ringEpoch } = this.#place
+    if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
+    else await this.#durable()
+    // Only those of a dry run are asked for later.
+    if (!this.#job.isDryRun) this.#clearFindings()
+    const atMs = Math.floor(clock.nowMicros() / 1000)
+    await metadata.propose({ kind: "viewJob", step: "report", id: this.#job.id, node: self, counts, ringEpoch, atMs })
+  }
+
+  #durable(): Promise<void> {
+    const { store } = this.#deps
+    return new Promise((resolve) => store.onDurable(store.lastPosition(), resolve))
+  }
+}
+
+function beginning(ringEpoch: Epoch, steps: readonly Step[]): Place {
+  return { ringEpoch, left: [...steps.keys()], again: [], token: null, counts: NO_JOB_COUNTS, leastUnsettled: null, idleRounds: 0 }
+}
+
+function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
+  const { kind, scope, isByRow } = job
+  const { keyspace } = view
+  const base = baseTableOf(snapshot, view)
+  if (within === 0n || base === null) return []
+  const steps = (of: Step["of"], ranges: readonly TokenRange[]): Step[] => {
+    const wanted = scope?.of !== of ? ranges : ranges.flatMap((range) => scope.ranges.flatMap((other) => commonRange(range, other) ?? []))
+    return wanted.map((range) => ({ ...range, of, view, base }))
+  }
+  const ofView = isByRow === true ? [] : steps("view", rangesOf(snapshot, keyspace, (owners) => owners.includes(self)))
+  if (kind === "prune" && isByRow !== true) return ofView
+  return [...ofView, ...steps("base", rangesOf(snapshot, keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within)))]
+}

@@ -1,0 +1,87 @@
+// Jobs as people see them: what the metadata says of each, put together with the progress that nodes report.
+import { maxOf } from "../../../data/arrays.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { isImmediate } from "../../../data/view-maintenance.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { type JobCounts, type ViewJob, jobId, sumCounts } from "../../cluster/view-jobs.ts"
+import { SCRUB_ROWS_PER_SECOND } from "../scrub/scrubber.ts"
+import { allViews, buildState } from "../state/view-state.ts"
+import type { ShareReport } from "./job-share.ts"
+import type { Answers, NodeReport } from "./node-reports.ts"
+
+/** JSON, under the names of the columns of system_views.view_jobs. Times are milliseconds since 1970. */
+export interface JobStatus extends Partial<JobCounts> {
+  readonly keyspace_name: string
+  readonly view_name: string
+  readonly job_id: string
+  readonly kind: ViewJob["kind"] | "build" | "scrub"
+  readonly state: ViewJob["state"] | "paused" | "deferred" | "idle"
+  readonly dry_run: boolean
+  readonly progress_percent: number
+  readonly remaining_seconds: number | null
+  /** Null: no limit. */
+  readonly rows_per_second: number | null
+  readonly waits_for: string | null
+  readonly started_at?: number
+  readonly ended_at?: number | undefined
+}
+
+const NOT_BEGUN: ShareReport = { fraction: 0, remainingSeconds: null }
+const FINISHED: ShareReport = { fraction: 1, remainingSeconds: 0 }
+
+export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): JobStatus[] {
+  /** `known`: a node's share where the node need not say. */
+  const sharesOf = (id: string, known: (node: number) => ShareReport | null): ShareReport[] =>
+    [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
+      const silent = reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not answer` } : NOT_BEGUN
+      return known(node) ?? reports.get(node)?.shares[id] ?? silent
+    })
+
+  const build = (view: TableSchema): JobStatus => {
+    const id = jobId("build", view.id)
+    const state = ({ deferred: "deferred", building: "running", built: "done" } as const)[buildState(snapshot, view)]
+    const shares = sharesOf(id, (node) => (snapshot.viewBuilds.get(view.id)?.get(node) === "SUCCESS" ? FINISHED : null))
+    return statusOf(snapshot, view, { id, kind: "build", state }, shares)
+  }
+  const scrub = (view: TableSchema): JobStatus => {
+    const id = jobId("scrub", view.view?.baseTable ?? 0)
+    const isIdle = (node: number): boolean => reports.get(node)?.shares[id] === undefined
+    const state = [...reports.keys()].every(isIdle) ? "idle" : "running"
+    const shares = sharesOf(id, (node) => (isIdle(node) && (reports.get(node)?.views[view.id]?.scrubbedAtMicros ?? 0) > 0 ? FINISHED : null))
+    return statusOf(snapshot, view, { id, kind: "scrub", state }, shares)
+  }
+  const ordered = (view: TableSchema, job: ViewJob): JobStatus => {
+    const isOver = job.state === "done" || job.state === "incomplete"
+    const reported = (node: number): ShareReport | null => (job.shares[node]?.ringEpoch === snapshot.ringEpoch ? { ...FINISHED, ...job.shares[node] } : null)
+    const shares = isOver ? Object.values(job.shares).map(({ counts }) => ({ ...FINISHED, counts })) : sharesOf(job.id, reported)
+    const counts = sumCounts(shares.map((share) => share.counts ?? {}))
+    return { ...statusOf(snapshot, view, job, shares), ...counts, dry_run: job.isDryRun, started_at: job.startedAtMs, ended_at: job.endedAtMs }
+  }
+
+  return allViews(snapshot).flatMap((view) => [
+    build(view),
+    ...(isImmediate(view) ? [scrub(view)] : []),
+    ...snapshot.viewJobs.jobs.filter((job) => job.view === view.id).map((job) => ordered(view, job)),
+  ])
+}
+
+/** It may still do something. */
+export function isOpen({ state }: Pick<JobStatus, "state">): boolean {
+  return state === "running" || state === "paused" || state === "idle"
+}
+
+type Named = Pick<JobStatus, "kind" | "state"> & { readonly id: string }
+
+function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, shares: readonly ShareReport[]): JobStatus {
+  const { isPaused = false, rowsPerSecond = job.kind === "scrub" ? SCRUB_ROWS_PER_SECOND : 0 } = snapshot.viewJobs.controls[job.id] ?? {}
+  const state = isPaused && isOpen(job) ? "paused" : job.state
+  const waitsFor = shares.map((share) => share.waitsFor).find((each) => typeof each === "string") ?? null
+  const slowest = maxOf(shares.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))
+  return {
+    keyspace_name: view.keyspace, view_name: view.name, job_id: job.id, kind: job.kind, state, dry_run: false,
+    progress_percent: Math.floor((1000 * shares.reduce((sum, { fraction }) => sum + fraction, 0)) / shares.length) / 10,
+    remaining_seconds: state === "running" && waitsFor === null && slowest < Infinity ? slowest : null,
+    rows_per_second: rowsPerSecond === 0 ? null : rowsPerSecond,
+    waits_for: state === "running" ? waitsFor : null,
+  }
+}

@@ -1,0 +1,122 @@
+// The next step in the rebuild of the views that follow outdated rules (docs/view-rebuilds.md). Pure.
+//
+//   the view                 its copies                            step
+//   stores the right rows    a successor                           drop the successor
+//   is outdated              no successor, or one that differs     create the successor
+//                            a successor that is built             switch: the view becomes the predecessor
+//   either                   a predecessor that has expired        drop the predecessor
+//
+// A step follows from the metadata alone, so any leader can continue. The wanted descriptor is derived anew for every
+// step, so the switch carries over whatever ALTER has changed meanwhile.
+import {
+  type Parts, asCopy, copyOf, renumbered, visibleViews, withReplaced, withSwitchedView,
+} from "../../../cql/schema/view-copies.ts"
+import { storedParts } from "../../../cql/schema/view-dependencies.ts"
+import { withCurrentRules } from "../../../cql/schema/view-rules.ts"
+import { canonicalJson } from "../../../data/canonical-json.ts"
+import type {
+  KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId, TableSchema, ViewDescriptor, ViewMaintenance,
+} from "../../../data/schema.ts"
+import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { buildState } from "../state/view-state.ts"
+
+export interface StepContext {
+  readonly snapshot: Snapshot
+  readonly nowSeconds: number
+  /** Whether the predecessor with this id has been kept long enough. */
+  readonly isExpired: (id: TableId) => boolean
+}
+
+export interface RebuildStep {
+  readonly schema: SchemaDescriptor
+  /** For the log. */
+  readonly text: string
+}
+
+interface KeyspaceStep {
+  readonly next: KeyspaceDescriptor
+  readonly text: string
+}
+
+/** A view that is outdated or has a predecessor. */
+export interface Rebuild {
+  readonly keyspace: KeyspaceDescriptor
+  readonly current: Parts
+  readonly wanted: Parts
+}
+
+export function openRebuilds({ keyspaces }: SchemaDescriptor): Rebuild[] {
+  return keyspaces.flatMap((keyspace) => {
+    const owners = new Set(keyspace.tables.flatMap(({ view }) => (view?.copy === undefined ? [] : [view.partOf])))
+    return visibleViews(keyspace).flatMap((view) => {
+      const rebuild = { keyspace, current: storedParts(keyspace, view), wanted: withCurrentRules(keyspace, view) }
+      return owners.has(view.id) || isOutdated(rebuild) ? [rebuild] : []
+    })
+  })
+}
+
+export function isOutdated({ current, wanted }: Rebuild): boolean {
+  return wanted.some((part, index) => part !== current[index])
+}
+
+/** Null: all rebuilds are waiting. REQUIRES: `rebuilds` are those of the snapshot's schema. */
+export function nextRebuildStep(rebuilds: readonly Rebuild[], context: StepContext): RebuildStep | null {
+  const schema = context.snapshot.schemaDescriptor
+  for (const rebuild of rebuilds) {
+    const step = stepOf(rebuild, context)
+    if (step === null) continue
+    const keyspaces = schema.keyspaces.map((each) => (each === rebuild.keyspace ? step.next : each))
+    const nextTableId = step.next.tables.reduce((next, { id }) => Math.max(next, id + 1), schema.nextTableId)
+    const name = `${rebuild.keyspace.name}.${rebuild.current[0]?.name}`
+    return { schema: { ...schema, keyspaces, nextTableId }, text: `Materialized view ${name} ${step.text}` }
+  }
+  return null
+}
+
+function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
+  const { keyspace, current, wanted } = rebuild
+  const view = current[0] as TableDescriptor
+  const predecessor = copyOf(keyspace, view, "predecessor")
+  if (predecessor[0] !== undefined) {
+    if (!context.isExpired(predecessor[0].id)) return null
+    return { next: withReplaced(keyspace, predecessor, []), text: "no longer keeps its rows from before the rebuild" }
+  }
+  const successor = copyOf(keyspace, view, "successor")
+  if (layoutOf(wanted) === layoutOf(current)) {
+    return { next: withReplaced(keyspace, [...current, ...successor], wanted), text: "needs no rebuild" }
+  }
+  if (layoutOf(successor) !== layoutOf(wanted)) {
+    const text = "is being rebuilt under the current rules for IS NOT NULL and equal values"
+    return { next: withReplaced(keyspace, successor, newSuccessor(rebuild, context)), text }
+  }
+  const { snapshot, nowSeconds } = context
+  const state = buildState(snapshot, snapshot.schema.tableById(successor[0]?.id ?? 0) as TableSchema)
+  // A joining node is not counted in the state, but must have built a view before that stops following writes.
+  if (state === "building" || snapshot.move !== null) return null
+  // The successor has followed every write, so the switch counts as a refresh.
+  const dated = maintenanceOf(view).refresh === "immediate" ? wanted : maintained(wanted, { sinceSeconds: nowSeconds })
+  const next = renumbered(dated, successor.map(({ id }) => id))
+  return { next: withSwitchedView(keyspace, current, next), text: "has been rebuilt" }
+}
+
+/** It follows every write whatever the view's refresh option, so that it is never older than the view. */
+function newSuccessor({ current, wanted }: Rebuild, { snapshot }: StepContext): TableDescriptor[] {
+  const ids = wanted.map((_, index) => snapshot.schemaDescriptor.nextTableId + index)
+  const immediate = maintained(wanted, { refresh: "immediate", maxStalenessSeconds: 0 })
+  return asCopy(renumbered(immediate, ids), (current[0] as TableDescriptor).id, "successor")
+}
+
+function maintained(parts: Parts, changes: Partial<ViewMaintenance>): TableDescriptor[] {
+  return parts.map((part) => (
+    { ...part, view: { ...(part.view as ViewDescriptor), maintenance: { ...maintenanceOf(part), ...changes } } }))
+}
+
+/** Equal for views that store the same entries at the same time. Names, masks and storage options do not count. */
+function layoutOf(parts: Parts): string {
+  return canonicalJson(parts.map((part) => {
+    const { keyColumns, selected, context, virtual, witness, filters, equalForms = null } = part.view as ViewDescriptor
+    const { isDeferred, isSynchronous } = maintenanceOf(part)
+    return [keyColumns, selected, context, virtual, witness, filters, equalForms, isDeferred, isSynchronous]
+  }))
+}

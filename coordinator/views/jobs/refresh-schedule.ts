@@ -1,0 +1,66 @@
+// Starts the refreshes of views with refresh = {'every': ...}. The leader of the metadata log does, from nothing but the metadata, so
+// that the schedule goes on whoever leads. Periods count from start to start; one that is missed is not made up for.
+import { maxOf } from "../../../data/arrays.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import { kindOfError } from "../../../runtime/bugs.ts"
+import type { Timer } from "../../../runtime/clock.ts"
+import type { Snapshot } from "../../cluster/cluster-metadata.ts"
+import { allViews, buildState, refreshedAt } from "../state/view-state.ts"
+import type { ShareDeps } from "./job-share.ts"
+
+const LOOK_MS = 500
+
+type ScheduleDeps = Pick<ShareDeps, "metadata" | "clock" | "reportBug"> & { readonly isLeader: () => boolean }
+
+export class RefreshSchedule {
+  readonly #deps: ScheduleDeps
+  readonly #refresh: (view: TableSchema) => Promise<unknown>
+  #views: readonly TableSchema[] = []
+  /** Null while no view has a schedule. */
+  #timer: Timer | null = null
+
+  constructor(deps: ScheduleDeps, refresh: (view: TableSchema) => Promise<unknown>) {
+    this.#deps = deps
+    this.#refresh = refresh
+  }
+
+  follow(snapshot: Snapshot): void {
+    this.#views = allViews(snapshot).filter((view) => periodMs(view) < Infinity)
+    if (this.#timer === null) this.#lookSoon()
+  }
+
+  stop(): void {
+    this.#views = []
+    if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
+  }
+
+  #lookSoon(): void {
+    this.#timer = this.#views.length === 0 ? null : this.#deps.clock.after(LOOK_MS, () => void this.#look())
+  }
+
+  async #look(): Promise<void> {
+    const { metadata, clock, isLeader, reportBug } = this.#deps
+    for (const view of this.#views) {
+      if (!isLeader() || !isDue(metadata.current(), view, clock.nowMicros() / 1000)) continue
+      // While a replica is down the view stays due.
+      await this.#refresh(view).catch((error: unknown) => {
+        if (kindOfError(error) === "sharedState") throw error
+        if (kindOfError(error) === "request") reportBug(error, `the scheduled refresh of ${view.keyspace}.${view.name}`)
+      })
+    }
+    this.#lookSoon()
+  }
+}
+
+function periodMs(view: TableSchema): number {
+  const { refresh } = maintenanceOf(view)
+  return typeof refresh === "string" ? Infinity : refresh.everySeconds * 1000
+}
+
+function isDue(snapshot: Snapshot, view: TableSchema, nowMs: number): boolean {
+  const jobs = snapshot.viewJobs.jobs.filter((job) => job.view === view.id && job.kind === "refresh" && !job.isDryRun)
+  if (buildState(snapshot, view) !== "built" || jobs.some(({ state }) => state === "running")) return false
+  // One that was cancelled has used up its period.
+  return nowMs - maxOf(jobs.map(({ startedAtMs }) => startedAtMs), (refreshedAt(snapshot, view) ?? 0) * 1000) >= periodMs(view)
+}

@@ -1,0 +1,274 @@
+// Jobs on views, on one node: starts and steers them through the metadata log (cluster/view-jobs.ts), and runs this node's share of each
+// (job-share.ts). Any node can be asked about any job.
+import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { isHiddenView } from "../../../data/shown-table.ts"
+import { maintenanceOf } from "../../../data/view-maintenance.ts"
+import { type Snapshot, StaleSchemaError, type Unsubscribe } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { ALL_BUCKETS, bucketsAt, bucketsText } from "../../cluster/ring-buckets.ts"
+import { type JobControl, type JobOrder, MAX_RUNNING_JOBS, type WriteMarks, jobId } from "../../cluster/view-jobs.ts"
+import { type CheckpointFile, Checkpoints } from "../state/checkpoints.ts"
+import { QUESTION } from "../scrub/scrub-messages.ts"
+import { allViews } from "../state/view-state.ts"
+import { JobShare, type ShareCheckpoint } from "./job-share.ts"
+import { type JobStatus, isOpen, jobStatuses } from "./job-status.ts"
+import { type NodeReport, type ReportDeps, Survey, ownReport } from "./node-reports.ts"
+import { RefreshSchedule } from "./refresh-schedule.ts"
+import { ViewRebuilds } from "./view-rebuilds.ts"
+import { viewStatus } from "./view-status.ts"
+import { deferredError, waitForView } from "./view-wait.ts"
+
+const FINDINGS_AT_ONCE = 500
+const FINDINGS_BYTES_AT_ONCE = 1 << 20
+const SPREAD_TIMEOUT_MS = 2000
+
+export interface ViewJobsDeps extends ReportDeps {
+  readonly file: CheckpointFile
+  readonly isLeader: () => boolean
+  readonly log: (line: string) => void
+}
+
+export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "refresh" | "isCatchUp" | "isByRow"> {
+  /** Of a refresh: everything counts as dirty. */
+  readonly isComplete?: boolean
+  readonly rowsPerSecond?: number
+}
+
+/** By node: how many of its findings the asker has had. */
+export type KnownFindings = Readonly<Record<string, number>>
+
+interface WrittenQuestion {
+  readonly base: TableId
+  /** Older releases do not send it. */
+  readonly view?: TableId
+  readonly marks: WriteMarks
+}
+
+interface Written {
+  readonly mark: WriteMarks[string]
+  readonly dirty: string
+}
+
+export class ViewJobs {
+  readonly #deps: ViewJobsDeps
+  readonly #checkpoints: Checkpoints<ShareCheckpoint>
+  /** Also of jobs that have ended, as long as the metadata knows them. */
+  readonly #shares = new Map<string, JobShare>()
+  readonly #reports: Survey<null, NodeReport>
+  readonly #findings: Survey<{ readonly id: string; readonly known: KnownFindings }, string[]>
+  readonly #written: Survey<WrittenQuestion, Written | null>
+  /** By view: how many of its files were left aside, and the write mark of the first refresh that began after that. */
+  readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
+  readonly #schedule: RefreshSchedule
+  readonly #rebuilds: ViewRebuilds
+  #unsubscribe: Unsubscribe | null = null
+
+  /** Registers its answers: before the router starts. */
+  constructor(deps: ViewJobsDeps) {
+    this.#deps = deps
+    this.#checkpoints = new Checkpoints(deps.file, deps.log)
+    this.#reports = new Survey(deps, QUESTION.report, () => this.ownReport())
+    this.#findings = new Survey(deps, QUESTION.findings, ({ id, known }) => {
+      const from = known[deps.self] ?? 0
+      let bytes = 0
+      const lines = [...(this.#shares.get(id)?.findings ?? [])].slice(from, from + FINDINGS_AT_ONCE)
+      return lines.filter(({ length }, index) => (bytes += length) <= FINDINGS_BYTES_AT_ONCE || index === 0)
+    })
+    this.#written = new Survey(deps, QUESTION.written, (question) => this.#writtenSince(question))
+    this.#rebuilds = new ViewRebuilds(deps)
+    this.#schedule = new RefreshSchedule(deps, (view) => this.begin(view, { kind: "refresh", isDryRun: false }))
+  }
+
+  start(): void {
+    const { metadata } = this.#deps
+    this.#unsubscribe = metadata.subscribe((snapshot) => this.#follow(snapshot))
+    this.#follow(metadata.current())
+  }
+
+  stop(): void {
+    this.#unsubscribe?.()
+    this.#schedule.stop()
+    this.#rebuilds.stop()
+    for (const share of this.#shares.values()) share.stop()
+  }
+
+  /**
+   * Starts a job and resolves with its id. Rejects with UnavailableError when a replica is down, and with InvalidRequestError,
+   * OverloadedError, MetadataUnavailableError; then there is no job.
+   */
+  async begin(view: TableSchema, { isComplete = false, rowsPerSecond, ...request }: JobRequest): Promise<string> {
+    const { self, metadata, liveness } = this.#deps
+    const { isDeferred, refresh } = maintenanceOf(view)
+    if (isDeferred && (request.kind !== "refresh" || request.isDryRun)) throw deferredError(view)
+    const owners = ownersOf(metadata.current(), view.keyspace)
+    const alive = owners.filter((node) => node === self || liveness.isAlive(node)).length
+    if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
+    const startedAtMs = this.#nowMs()
+    const dirty = request.kind === "refresh" && refresh !== "immediate" ? await this.#dirty(view, isComplete, startedAtMs) : {}
+    const isByRow = refresh !== "immediate" && !request.isDryRun
+      && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }
+    try {
+      const control = rowsPerSecond === undefined ? {} : { rowsPerSecond }
+      return jobId(order.kind, await metadata.propose({ kind: "viewJob", step: "start", order, control }))
+    } catch (error) {
+      if (!(error instanceof StaleSchemaError)) throw error
+      if (metadata.current().schema.tableById(view.id) !== null) throw new OverloadedError(`${MAX_RUNNING_JOBS} jobs on views are running already`)
+      throw new InvalidRequestError(`Materialized view '${view.keyspace}.${view.name}' doesn't exist`)
+    }
+  }
+
+  /** Pauses or resumes a job, or sets its rate. Rejects with InvalidRequestError, MetadataUnavailableError. */
+  async control(id: string, control: JobControl): Promise<void> {
+    const job = await this.#known(id)
+    // A build can be given its rate before it begins.
+    if (!isOpen(job) && job.state !== "deferred") throw new InvalidRequestError(`Job ${id} is ${job.state}`)
+    await this.#deps.metadata.propose({ kind: "viewJob", step: "control", id, control })
+  }
+
+  /** What the job has mended stays. A view whose build is cancelled becomes a deferred one. Rejects as `control`. */
+  async cancel(id: string): Promise<void> {
+    const job = await this.#known(id)
+    if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
+    if (job.kind === "scrub") throw new InvalidRequestError("The background scrub has no end: pause it instead")
+    if (this.#deps.metadata.current().viewJobs.jobs.some((each) => each.id === id && each.isCatchUp === true)) {
+      throw new InvalidRequestError(`The view lacks rows until job ${id} has ended: pause it instead`)
+    }
+    const view = this.#deps.metadata.current().schema.table(job.keyspace_name, job.view_name)?.view
+    if (job.kind === "build" && view?.copy !== undefined) {
+      throw new InvalidRequestError("The rebuild of a view cannot be cancelled: pause it instead")
+    }
+    if (job.kind === "build" && (view?.join ?? view?.partOf) !== undefined) {
+      throw new InvalidRequestError("A view with JOIN cannot be deferred: pause its build, or drop the view")
+    }
+    await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
+  }
+
+  /** The job when it has ended, or after `timeoutMs`. Rejects with InvalidRequestError when there is no such job any more. */
+  async outcome(id: string, timeoutMs: number): Promise<JobStatus> {
+    const { metadata, clock } = this.#deps
+    const isRunning = (): boolean => metadata.current().viewJobs.jobs.some((job) => job.id === id && job.state === "running")
+    if (isRunning()) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = clock.after(timeoutMs, resolve)
+      const unsubscribe = metadata.subscribe(() => (isRunning() ? undefined : resolve()))
+      await promise
+      clock.cancel(timer)
+      unsubscribe()
+    }
+    const snapshot = metadata.current()
+    // The next read may go to any node, and must be judged at the time of this refresh.
+    if (!isRunning()) await metadata.waitForAll(snapshot.epoch, clock.monotonicMs() + SPREAD_TIMEOUT_MS)
+    return named(jobStatuses(snapshot, await this.#reports.ask(null)), id)
+  }
+
+  /** The next differing rows that a dry run has found, as lines of JSON; none when there are no more so far. */
+  async findings(id: string, known: KnownFindings): Promise<{ readonly lines: string[]; readonly known: KnownFindings }> {
+    const answers = [...(await this.#findings.ask({ id, known }))]
+    const counts = answers.map(([node, lines]) => [node, (known[node] ?? 0) + (lines?.length ?? 0)] as const)
+    return { lines: answers.flatMap(([, lines]) => lines ?? []), known: Object.fromEntries(counts) }
+  }
+
+  /** See view-wait.ts. */
+  waitFor(view: TableSchema, timeoutMs: number): Promise<void> {
+    if (this.#rebuilds.isRebuilding(view)) {
+      const { clock } = this.#deps
+      const deadlineMs = clock.monotonicMs() + timeoutMs
+      const rebuilt = this.#rebuilds.rebuilt(view, deadlineMs)
+      return rebuilt.then((successor) => this.waitFor(successor, deadlineMs - clock.monotonicMs()))
+    }
+    return waitForView(this.#deps, () => this.#reports.ask(null), view, timeoutMs)
+  }
+
+  async jobStatuses(): Promise<JobStatus[]> {
+    const reports = await this.#reports.ask(null)
+    return jobStatuses(this.#deps.metadata.current(), reports)
+  }
+
+  async viewStatuses(): Promise<ReturnType<typeof viewStatus>[]> {
+    const snapshot = this.#deps.metadata.current()
+    const reports = await this.#reports.ask(null)
+    return allViews(snapshot).filter((view) => !isHiddenView(view)).map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
+  }
+
+  ownReport(): NodeReport {
+    const shares = Object.fromEntries([...this.#shares].map(([id, share]) => [id, share.report]))
+    return ownReport(this.#deps, shares, (view) => this.#hasLostFiles(view))
+  }
+
+  #follow(snapshot: Snapshot): void {
+    const states = new Map(snapshot.viewJobs.jobs.map(({ id, state }) => [id, state]))
+    for (const [id, share] of this.#shares) {
+      if (states.get(id) !== "running") share.stop()
+      if (!states.has(id)) this.#shares.delete(id)
+    }
+    for (const job of snapshot.viewJobs.jobs) {
+      if (job.state !== "running" || this.#shares.has(job.id)) continue
+      const share = new JobShare(job, this.#deps, this.#checkpoints)
+      this.#shares.set(job.id, share)
+      void share.run()
+    }
+    // At a start the metadata may be older than the checkpoints: a job that it lacks may be still to come.
+    this.#checkpoints.keepOnly((id) => states.get(id) === "running" || Number(id.split("-")[1]) > snapshot.epoch)
+    this.#schedule.follow(snapshot)
+    this.#rebuilds.follow(snapshot)
+  }
+
+  /** Asks all nodes where the base table was written since the last refresh began. What is written from now on is the next one's. */
+  async #dirty(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
+    const { viewJobs, ringEpoch, nodes } = this.#deps.metadata.current()
+    const last = viewJobs.refreshed[view.id]
+    const since = last?.ringEpoch === ringEpoch ? last.marks : {}
+    const answers = await this.#written.ask({ base: view.view?.baseTable ?? 0, view: view.id, marks: since })
+    let dirty = isComplete ? ALL_BUCKETS : 0n
+    const marks: Record<string, Written["mark"]> = {}
+    for (const [node, written] of answers) {
+      if (nodes.get(node)?.tokens.length === 0) continue
+      dirty |= written === null ? ALL_BUCKETS : BigInt(written.dirty)
+      if (written !== null) marks[node] = written.mark
+    }
+    return { refresh: { atSeconds: Math.floor(nowMs / 1000), marks, ringEpoch, dirty: bucketsText(dirty) } }
+  }
+
+  #writtenSince({ base, view, marks }: WrittenQuestion): Written | null {
+    const { self, incarnation, store } = this.#deps
+    const since = marks[self]
+    const written = store.scrub?.writtenSince(base, since?.[1] ?? 0)
+    if (written === undefined) return null
+    // Marks are in memory alone: after a restart everything is dirty, which also covers whatever the node has lost.
+    const isWhole = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
+    const files = view === undefined ? 0 : (store.scrub?.filesAside(view) ?? 0)
+    if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
+      this.#losses.set(view, { files, mark: written.mark })
+    }
+    return { mark: [incarnation, written.mark], dirty: bucketsText(isWhole ? bucketsAt(written.buckets) : ALL_BUCKETS) }
+  }
+
+  /** Whether a view that is not immediate has lost a file here, and no refresh that began after that is done. */
+  #hasLostFiles(view: TableId): boolean {
+    const { self, incarnation, metadata, store } = this.#deps
+    const files = store.scrub?.filesAside(view) ?? 0
+    if (files === 0) return false
+    const loss = this.#losses.get(view)
+    const refreshed = metadata.current().viewJobs.refreshed[view]?.marks[self]
+    return loss?.files !== files || refreshed?.[0] !== incarnation || refreshed[1] < loss.mark
+  }
+
+  async #known(id: string): Promise<JobStatus> {
+    const { metadata } = this.#deps
+    await metadata.reachedNewest()
+    return named(jobStatuses(metadata.current(), new Map()), id)
+  }
+
+  #nowMs(): number {
+    return Math.floor(this.#deps.clock.nowMicros() / 1000)
+  }
+}
+
+function named(jobs: readonly JobStatus[], id: string): JobStatus {
+  const job = jobs.find(({ job_id }) => job_id === id)
+  if (job === undefined) throw new InvalidRequestError(`There is no job ${id}: it is too old, or its view was dropped or altered`)
+  return job
+}

@@ -1,0 +1,128 @@
+// Rebuilds the views that follow outdated rules, once every node is upgraded. The leader of the metadata log proposes
+// one step at a time (rebuild-steps.ts) as a schema change, which is refused if another change came first.
+import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
+import { visibleViews } from "../../../cql/schema/view-copies.ts"
+import { unappliedConditions } from "../../../cql/schema/view-rules.ts"
+import type { SchemaDescriptor, TableId, TableSchema } from "../../../data/schema.ts"
+import { kindOfError } from "../../../runtime/bugs.ts"
+import type { Timer } from "../../../runtime/clock.ts"
+import { MetadataUnavailableError, type Snapshot, StaleSchemaError } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import type { ShareDeps } from "./job-share.ts"
+import { type Rebuild, type RebuildStep, isOutdated, nextRebuildStep, openRebuilds } from "./rebuild-steps.ts"
+
+const POLL_MS = 500
+const WAIT_POLL_MS = 100
+/** How long paged reads that began before the switch can continue on the predecessor. */
+export const PREDECESSOR_LIFETIME_MS = 600_000
+
+export interface RebuildDeps extends Pick<ShareDeps, "metadata" | "clock" | "reportBug"> {
+  readonly isLeader: () => boolean
+  readonly log: (line: string) => void
+}
+
+export class ViewRebuilds {
+  readonly #deps: RebuildDeps
+  /** The schema that `#rebuilds` were derived from. */
+  #schema: SchemaDescriptor | null = null
+  #rebuilds: readonly Rebuild[] = []
+  /** When this node, as the leader, first saw each predecessor. A new leader starts the lifetime again. */
+  readonly #seenAtMs = new Map<TableId, number>()
+  /** Null while there is nothing to rebuild. */
+  #timer: Timer | null = null
+  #isStopped = false
+
+  constructor(deps: RebuildDeps) {
+    this.#deps = deps
+  }
+
+  follow(snapshot: Snapshot): void {
+    if (this.#schema === null) this.#logUnappliedConditions(snapshot.schemaDescriptor)
+    if (this.#rebuildsOf(snapshot).length > 0 && this.#timer === null) this.#schedule()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    if (this.#timer !== null) this.#deps.clock.cancel(this.#timer)
+  }
+
+  /** Whether the view is outdated and can be rebuilt now. */
+  isRebuilding({ id }: TableSchema): boolean {
+    const { metadata } = this.#deps
+    return this.#rebuildsOf(metadata.current()).some((rebuild) => rebuild.current[0]?.id === id && isOutdated(rebuild))
+      && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+  }
+
+  /** Resolves with the view that has this one's name after the rebuild. Rejects with ReadTimeoutError. */
+  async rebuilt(view: TableSchema, deadlineMs: number): Promise<TableSchema> {
+    const { metadata, clock } = this.#deps
+    while (this.isRebuilding(view)) {
+      if (clock.monotonicMs() >= deadlineMs) {
+        const message = `Timed out waiting for ${view.keyspace}.${view.name}: it is being rebuilt`
+        throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, message)
+      }
+      await clock.sleep(WAIT_POLL_MS)
+    }
+    // The client's next read may go to any node.
+    const { epoch, schema } = metadata.current()
+    await metadata.waitForAll(epoch, deadlineMs)
+    const now = schema.tableById(view.id)
+    return schema.tableById(now?.view?.partOf ?? view.id) ?? view
+  }
+
+  #logUnappliedConditions({ keyspaces }: SchemaDescriptor): void {
+    for (const keyspace of keyspaces) {
+      for (const view of visibleViews(keyspace)) {
+        const line = unappliedConditions(keyspace, view)
+        if (line !== null) this.#deps.log(line)
+      }
+    }
+  }
+
+  #schedule(): void {
+    if (!this.#isStopped) this.#timer = this.#deps.clock.after(POLL_MS, () => void this.#poll())
+  }
+
+  async #poll(): Promise<void> {
+    const { metadata, log, reportBug } = this.#deps
+    try {
+      for (let step = this.#nextStep(); step !== null; step = this.#nextStep()) {
+        await metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema: step.schema })
+        log(step.text)
+      }
+    } catch (error) {
+      if (kindOfError(error) === "sharedState") throw error
+      const isExpected = error instanceof StaleSchemaError || error instanceof MetadataUnavailableError
+      if (!isExpected && kindOfError(error) === "request") reportBug(error, "the rebuild of views")
+    }
+    this.#timer = null
+    if (this.#rebuildsOf(metadata.current()).length > 0) this.#schedule()
+    else this.#seenAtMs.clear()
+  }
+
+  #nextStep(): RebuildStep | null {
+    const { metadata, clock, isLeader } = this.#deps
+    const snapshot = metadata.current()
+    if (this.#isStopped || !isLeader() || metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return null
+    return nextRebuildStep(this.#rebuildsOf(snapshot), {
+      snapshot,
+      nowSeconds: Math.floor(clock.nowMicros() / 1e6),
+      isExpired: (id) => this.#isExpired(id),
+    })
+  }
+
+  #rebuildsOf({ schemaDescriptor }: Snapshot): readonly Rebuild[] {
+    if (schemaDescriptor !== this.#schema) {
+      this.#schema = schemaDescriptor
+      this.#rebuilds = openRebuilds(schemaDescriptor)
+    }
+    return this.#rebuilds
+  }
+
+  #isExpired(predecessor: TableId): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const seenAtMs = this.#seenAtMs.get(predecessor) ?? nowMs
+    this.#seenAtMs.set(predecessor, seenAtMs)
+    return nowMs - seenAtMs >= PREDECESSOR_LIFETIME_MS
+  }
+}

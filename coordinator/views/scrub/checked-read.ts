@@ -1,0 +1,97 @@
+// SELECT ... WITH CHECK: each row that a view gives is looked up in the base table, at the same consistency level, and the client gets
+// what the base row says. Ghosts are left out and stale cells replaced. Rows that the view lacks are not found, and nothing is mended.
+import type { Consistency } from "../../../cql/errors.ts"
+import { clientErrorOf } from "../../../cql/unexpected.ts"
+import type { RowSink } from "../../../data/local-store.ts"
+import { NO_LIMIT, type ReadCommand, ownReadCommand } from "../../../data/read-command.ts"
+import { rowBytes } from "../../../data/row-format.ts"
+import type { Row } from "../../../data/row.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { tokenOf } from "../../../data/token.ts"
+import { entryVisible, projectEntry } from "../../../data/view-entry.ts"
+import type { Completion, Coordinator } from "../../requests/coordinator.ts"
+import { baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
+import { OneRowSink, readOneRow } from "../entries/read-row.ts"
+import { judgeEntry } from "./scrub-verdict.ts"
+import { EntryPage, type FoundEntry } from "./scrub-walk.ts"
+
+/** Base rows that are read at once. */
+const ROWS_PER_STEP = 100
+
+/** For the commands of one request. */
+export class CheckedRead implements Pick<Coordinator, "read"> {
+  readonly #coordinator: Pick<Coordinator, "read">
+  readonly #base: TableSchema
+  #ghosts = 0
+  #stale = 0
+
+  constructor(coordinator: Pick<Coordinator, "read">, base: TableSchema) {
+    this.#coordinator = coordinator
+    this.#base = base
+  }
+
+  get warnings(): string[] {
+    if (this.#ghosts + this.#stale === 0) return []
+    return [`Rows of the view differed from ${this.#base.keyspace}.${this.#base.name}: ${this.#ghosts} left out, ${this.#stale} corrected`]
+  }
+
+  read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
+    this.#checked(ownReadCommand(command), consistency).then((rows) => handOn(rows, sink)).then(
+      () => completion.done(null),
+      (error: unknown) => completion.done(clientErrorOf(error)),
+    )
+  }
+
+  /** Reads on until the limit is reached: to the caller, fewer rows mean that there are no more. */
+  async #checked(command: ReadCommand, consistency: Consistency): Promise<FoundEntry[]> {
+    const rows: FoundEntry[] = []
+    const isFull = ({ key }: FoundEntry): boolean => rows.at(-command.perPartitionLimit)?.key.equals(key) === true
+    for (let { after } = command; rows.length < command.limit; ) {
+      const limit = Math.min(ROWS_PER_STEP, command.limit - rows.length)
+      const page = new EntryPage(command.table, "visible")
+      await this.#read({ ...command, after, limit, perPartitionLimit: NO_LIMIT }, consistency, page)
+      const wanted = await Promise.all(page.entries.map((found) => this.#fromBase(found, command.nowSeconds, consistency)))
+      for (const [index, found] of page.entries.entries()) {
+        const entry = wanted[index] ?? null
+        if (entry !== null && !isFull(found)) rows.push({ ...found, entry })
+      }
+      const last = page.entries.at(-1)
+      if (last === undefined || page.entries.length < limit) break
+      const isFinished = isFull(last) || command.table.clustering.length === 0
+      if (isFinished && command.target.kind === "partition") break
+      after = { token: tokenOf(last.key), key: last.key, clustering: isFinished ? null : last.clustering }
+    }
+    return rows
+  }
+
+  /** Null: the base has no such row. */
+  async #fromBase(found: FoundEntry, nowSeconds: number, consistency: Consistency): Promise<Row | null> {
+    const { key, clustering } = baseKeyOf(this.#base, found)
+    const sink = new OneRowSink(this.#base, key, tokenOf(key), clustering)
+    await this.#read(readOneRow(this.#base, key, clustering, nowSeconds), consistency, sink)
+    const [row, viewKey] = [sink.result(), viewKeyOf(found)]
+    const wanted = row === null ? null : projectEntry(this.#base, found.view, row, viewKey)
+    if (wanted === null || !entryVisible(found.view, wanted, viewKey, nowSeconds)) {
+      this.#ghosts++
+      return null
+    }
+    if (judgeEntry(found.view, found.entry, wanted, nowSeconds) !== "right") this.#stale++
+    return wanted
+  }
+
+  #read(command: ReadCommand, consistency: Consistency, sink: RowSink): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#coordinator.read(command, consistency, sink, { done: (error) => (error === null ? resolve() : reject(error)) })
+    })
+  }
+}
+
+function handOn(rows: readonly FoundEntry[], sink: RowSink): void {
+  for (const [index, { key, entry }] of rows.entries()) {
+    if (rows[index - 1]?.key.equals(key) !== true) sink.partition(tokenOf(key), key, null)
+    const bytes = rowBytes(entry)
+    const goesOn = sink.row(bytes, 0, bytes.length, true)
+    if (!goesOn || rows[index + 1]?.key.equals(key) !== true) sink.partitionEnd()
+    if (!goesOn) return
+  }
+}

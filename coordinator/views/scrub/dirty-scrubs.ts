@@ -1,0 +1,168 @@
+// Scrubs of dirty ranges. Ghosts of a base range can lie on any node, so whoever has a mark asks all nodes for their shares, again
+// and again under one ticket, until each is done. A node serves all tickets that wait for a view by one pass over their union:
+// the replicas of a range have the same marks at about the same time.
+//
+// Entries that must be replaced do not wait until older messages have aged (F3). The node raises a fence instead:
+// it asks every node for the time on its clock, and refuses that node's batches that were built until then.
+//
+// INVARIANT: a ticket is done only by a pass that began after it came, left nothing undecided, and whose mends are durable.
+import type { LocalStore } from "../../../data/local-store.ts"
+import type { Epoch, TableId } from "../../../data/schema.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../cluster/features.ts"
+import { type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
+import type { Pace } from "../../requests/backlog-pace.ts"
+import { tableEpoch } from "../../requests/mutation-tables.ts"
+import type { EntryScrub } from "./entry-scrub.ts"
+import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
+import { scrubObstacle, scrubShare } from "./scrub-pass.ts"
+import { type ScrubWalk, noCounts } from "./scrub-walk.ts"
+
+const ASK_EVERY_MS = 500
+const ASK_TIMEOUT_MS = 5000
+const FORGET_MS = 60_000
+/** An entry that is compared is read from all replicas: it counts as so many rows that are sent. */
+const ROWS_PER_CHECK = 3
+
+interface Question {
+  readonly ticket: string
+  readonly view: TableId
+  readonly buckets: string
+  /** Of the asker's metadata: shares under older owners do not add up. */
+  readonly epoch: Epoch
+}
+
+interface Ticket {
+  readonly view: TableId
+  readonly buckets: Buckets
+  state: "open" | "done" | "failed"
+  askedMs: number
+}
+
+export interface DirtyScrubsOptions {
+  readonly self: number
+  readonly incarnation: number
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly store: () => LocalStore
+  readonly pace: Pace
+  readonly messages: ScrubMessages
+  readonly entries: EntryScrub
+  readonly walk: ScrubWalk
+  readonly views: { refuseBuiltUntil(node: number, micros: number): void }
+  readonly failed: (error: unknown) => void
+  readonly isStopped: () => boolean
+}
+
+export class DirtyScrubs {
+  readonly #options: DirtyScrubsOptions
+  readonly #tickets = new Map<string, Ticket>()
+  readonly #running = new Set<TableId>()
+  #lastTicket = 0
+
+  constructor(options: DirtyScrubsOptions) {
+    this.#options = options
+    options.messages.answer(QUESTION.dirty, async (payload) => Buffer.from(this.#answer(JSON.parse(payload.toString()) as Question)))
+    options.messages.answer(QUESTION.fence, async () => {
+      const answer = Buffer.alloc(8)
+      answer.writeDoubleBE(options.clock.nowMicros())
+      return answer
+    })
+  }
+
+  /** Asks the node to work off its dirty ranges of the view now. An older release ignores that. */
+  hurry(node: number, view: TableId): void {
+    const payload = Buffer.alloc(4)
+    payload.writeUInt32BE(view)
+    this.#options.messages.ask(node, QUESTION.hurry, payload, ASK_TIMEOUT_MS).catch(this.#options.failed)
+  }
+
+  /** REQUIRES: the router has not started. */
+  onHurry(work: (view: TableId) => void): void {
+    this.#options.messages.answer(QUESTION.hurry, async (payload) => {
+      work(payload.readUInt32BE(0))
+      return Buffer.alloc(0)
+    })
+  }
+
+  /** True when all of `nodes` have scrubbed what comes from these buckets of the base. */
+  async scrub(view: TableId, buckets: Buckets, nodes: readonly number[], goesOn: () => boolean): Promise<boolean> {
+    const { self, incarnation, metadata, messages, clock } = this.#options
+    const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
+    const question: Question = { ticket, view, buckets: bucketsText(buckets), epoch: metadata.current().epoch }
+    const payload = Buffer.from(JSON.stringify(question))
+    const outcomes = await Promise.all(nodes.map(async (node) => {
+      while (goesOn()) {
+        const state = (await messages.ask(node, QUESTION.dirty, payload, ASK_TIMEOUT_MS))?.payload.toString() ?? "open"
+        if (state !== "open") return state === "done"
+        await clock.sleep(ASK_EVERY_MS)
+      }
+      return false
+    }))
+    return !outcomes.includes(false)
+  }
+
+  #answer({ ticket: name, view, buckets, epoch }: Question): Ticket["state"] {
+    const { clock, metadata } = this.#options
+    if (metadata.current().epoch < epoch) return "open"
+    const nowMs = clock.monotonicMs()
+    for (const [other, { askedMs }] of this.#tickets) if (nowMs - askedMs > FORGET_MS) this.#tickets.delete(other)
+    const ticket = this.#tickets.get(name) ?? { view, buckets: BigInt(buckets), state: "open", askedMs: nowMs }
+    this.#tickets.set(name, ticket)
+    ticket.askedMs = nowMs
+    if (ticket.state === "open" && !this.#running.has(view)) void this.#serve(view)
+    return ticket.state
+  }
+
+  async #serve(view: TableId): Promise<void> {
+    this.#running.add(view)
+    const tickets = [...this.#tickets.values()].filter((ticket) => ticket.view === view && ticket.state === "open")
+    const isClean = await this.#pass(view, tickets).catch(this.#options.failed)
+    for (const ticket of tickets) ticket.state = isClean === true ? "done" : "failed"
+    this.#running.delete(view)
+  }
+
+  /** False: a node has not answered. */
+  async #raiseFence(): Promise<boolean> {
+    const { metadata, messages, views } = this.#options
+    if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return false
+    const fenced = await Promise.all([...metadata.current().nodes.keys()].map(async (node) => {
+      const answer = await messages.ask(node, QUESTION.fence, Buffer.alloc(0), ASK_TIMEOUT_MS)
+      if (answer !== null) views.refuseBuiltUntil(node, answer.payload.readDoubleBE(0))
+      return answer !== null
+    }))
+    return !fenced.includes(false)
+  }
+
+  async #pass(id: TableId, tickets: readonly Ticket[]): Promise<boolean> {
+    const { self, metadata, clock, store, pace, entries, walk, isStopped } = this.#options
+    const snapshot = metadata.current()
+    const view = snapshot.schema.tableById(id)
+    if (view === null || store().scrub === undefined || scrubObstacle(snapshot, [view]) !== null) return false
+    const base = entries.baseOf(view)
+    const goesOn = (): boolean => {
+      const now = metadata.current()
+      const isSame = now.move === null && now.schema.tableById(id) !== null && tableEpoch(now, base.id) <= snapshot.epoch
+      return isSame && !isStopped() && tickets.some(({ askedMs }) => clock.monotonicMs() - askedMs <= FORGET_MS)
+    }
+    const counts = noCounts()
+    let paid = 0
+    const page = async (): Promise<boolean> => {
+      await pace.take(ROWS_PER_CHECK * (counts.checked - paid))
+      paid = counts.checked
+      return goesOn()
+    }
+    const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
+    if (!(await scrubShare(self, snapshot, base, [view], walk, { mends: true, counts, from: null, page, within }))) return false
+    while (entries.heldOf(id) > 0 && goesOn()) {
+      await entries.fenceHeld(id, () => this.#raiseFence())
+      await entries.replaceHeld()
+      if (entries.heldOf(id) > 0) await clock.sleep(ASK_EVERY_MS)
+    }
+    if (counts.mended > 0) await this.#options.messages.ask(self, QUESTION.sync, Buffer.alloc(0), ASK_TIMEOUT_MS)
+    // An entry that was held (F3) may have been let go instead of replaced: only the next pass can tell.
+    return counts.unsure + counts.held === 0
+  }
+}

@@ -1,0 +1,200 @@
+// Finds the view keys at which base rows have entries. A view has no index by base key, so every owner scans its own
+// part and returns the keys of the entries whose base rows the requester is the first replica of.
+//
+// QUESTION.locate: JSON (Request). The requester repeats it under one ticket until the scan has ended.
+// The answer, big-endian:
+//   0   u8   state                              see STATE
+//   1   { u32 size, key, u32 size, clustering } of each entry, to the end
+import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
+import type { LocalStore, RowCursor, RowSink } from "../../../data/local-store.ts"
+import { clusteringEnd, clusteringStart, decodeRow } from "../../../data/row-format.ts"
+import type { Epoch, TableId, TableSchema } from "../../../data/schema.ts"
+import { rangeContains, tokenOf } from "../../../data/token.ts"
+import type { Token, TokenRange } from "../../../data/topology.ts"
+import { isWitnessed } from "../../../data/view-entry.ts"
+import type { Clock } from "../../../runtime/clock.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { ClusterMetadata, Snapshot } from "../../cluster/cluster-metadata.ts"
+import { ownersOf } from "../../cluster/range-ownership.ts"
+import { type Buckets, bucketOf, bucketsText } from "../../cluster/ring-buckets.ts"
+import { NotAgreedError } from "./agreed-row.ts"
+import { type EntryPlace, baseKeyOf } from "./entry-scrub.ts"
+import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
+import { rangesOf } from "./scrub-pass.ts"
+import { baseTableOf } from "../state/view-state.ts"
+
+const ANSWER_BYTES = 1 << 20
+const ASK_TIMEOUT_MS = 30_000
+/** A scan that is not continued for so long is dropped. */
+const FORGET_MS = 600_000
+/** `unknown`: the owner has dropped the scan, or has other metadata. */
+const STATE = { more: 0, ended: 1, unknown: 2 } as const
+
+interface Request {
+  readonly ticket: string
+  /** Counts the requests of a ticket from 0. */
+  readonly step: number
+  readonly requester: number
+  readonly view: TableId
+  readonly ringEpoch: Epoch
+  /** Both restrict the tokens of the base rows. */
+  readonly buckets: string
+  readonly range: TokenRange
+  readonly skipsMasks: boolean
+}
+
+interface Scan {
+  /** Those of the view that are left, the current one first. */
+  readonly cursors: RowCursor[]
+  nextStep: number
+  askedMs: number
+}
+
+export interface LocatorOptions {
+  readonly self: number
+  readonly incarnation: number
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly store: () => LocalStore
+  readonly messages: ScrubMessages
+  /** Entries that are read for one answer. */
+  readonly stepEntries: number
+}
+
+export interface LocateOrder {
+  readonly within: Buckets
+  readonly skipsMasks: boolean
+  /** The tokens of the base rows. It may shrink while entries are found. */
+  readonly range: () => TokenRange
+  readonly found: (place: EntryPlace) => void
+  /** Called after each step; false stops. */
+  readonly pause: () => Promise<boolean>
+}
+
+export class EntryLocator {
+  readonly #options: LocatorOptions
+  readonly #scans = new Map<string, Scan>()
+  #lastTicket = 0
+
+  constructor(options: LocatorOptions) {
+    this.#options = options
+    options.messages.answer(QUESTION.locate, (payload) => this.#answer(JSON.parse(payload.toString()) as Request))
+  }
+
+  /** False: told to stop. Rejects with NotAgreedError when an owner does not answer. */
+  async locate(view: TableSchema, order: LocateOrder): Promise<boolean> {
+    const { self, incarnation, metadata, messages } = this.#options
+    const snapshot = metadata.current()
+    const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
+    const buckets = bucketsText(order.within)
+    const { skipsMasks } = order
+    const common = { ticket, requester: self, view: view.id, ringEpoch: snapshot.ringEpoch, buckets, skipsMasks }
+    let owners = ownersOf(snapshot, view.keyspace)
+    for (let step = 0; owners.length > 0; step++) {
+      const payload = Buffer.from(JSON.stringify({ ...common, step, range: order.range() } satisfies Request))
+      const ask = (owner: number) => messages.ask(owner, QUESTION.locate, payload, ASK_TIMEOUT_MS)
+      const answers = await Promise.all(owners.map(ask))
+      for (const answer of answers) {
+        if (answer === null || answer.payload[0] === STATE.unknown) {
+          throw new NotAgreedError(`a replica of ${view.keyspace}.${view.name} did not list its entries`)
+        }
+        readPlaces(view, answer.payload, order.found)
+      }
+      owners = owners.filter((_, index) => answers[index]?.payload[0] === STATE.more)
+      if (!(await order.pause())) return false
+    }
+    return true
+  }
+
+  async #answer(request: Request): Promise<Buffer> {
+    const snapshot = this.#options.metadata.current()
+    const view = snapshot.schema.tableById(request.view)
+    const base = view === null ? null : baseTableOf(snapshot, view)
+    if (view === null || base === null || snapshot.ringEpoch !== request.ringEpoch) return Buffer.from([STATE.unknown])
+    const scan = this.#scanOf(request, snapshot, view)
+    if (scan === null) return Buffer.from([STATE.unknown])
+    const buckets = BigInt(request.buckets)
+    const sink = new PlaceSink(view, request.skipsMasks, (place) => {
+      const { high, low } = tokenOf(baseKeyOf(base, place).key)
+      return rangeContains(request.range, high, low) && (buckets & bucketOf(high)) !== 0n
+        && snapshot.placement(base.keyspace, high, low).read[0] === request.requester
+    })
+    const { stepEntries } = this.#options
+    // A step goes on through small ranges, and ends in the first one that has more than the cursor reads at once.
+    while (scan.cursors.length > 0 && sink.seen < stepEntries && !sink.isFull) {
+      if (await (scan.cursors[0] as RowCursor).next(stepEntries, sink)) break
+      scan.cursors.shift()?.close()
+    }
+    if (scan.cursors.length === 0) this.#scans.delete(request.ticket)
+    return sink.answer(scan.cursors.length === 0 ? STATE.ended : STATE.more)
+  }
+
+  /** Null: the request does not continue a scan that is known here. */
+  #scanOf({ ticket, step }: Request, snapshot: Snapshot, view: TableSchema): Scan | null {
+    const { self, clock, store } = this.#options
+    const askedMs = clock.monotonicMs()
+    for (const [name, scan] of this.#scans) {
+      if (askedMs - scan.askedMs <= FORGET_MS) continue
+      for (const cursor of scan.cursors) cursor.close()
+      this.#scans.delete(name)
+    }
+    if (step === 0 && !this.#scans.has(ticket)) {
+      const ranges = rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self))
+      const cursors = ranges.map((range) => store().cursor(view.id, range, null))
+      this.#scans.set(ticket, { cursors, nextStep: 0, askedMs })
+    }
+    const scan = this.#scans.get(ticket)
+    if (scan?.nextStep !== step) return null
+    scan.nextStep++
+    scan.askedMs = askedMs
+    return scan
+  }
+}
+
+function readPlaces(view: TableSchema, answer: Buffer, found: (place: EntryPlace) => void): void {
+  const reader = new ByteReader(answer, 1)
+  const next = (): Buffer => Buffer.from(reader.bytes(reader.uint32("size"), "a part of a view key"))
+  while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
+}
+
+/** Writes the keys of the wanted entries as an answer. */
+class PlaceSink implements RowSink {
+  seen = 0
+  readonly #view: TableSchema
+  readonly #skipsMasks: boolean
+  readonly #wants: (place: EntryPlace) => boolean
+  readonly #out = new ByteWriter()
+  #key: Buffer = Buffer.alloc(0)
+
+  constructor(view: TableSchema, skipsMasks: boolean, wants: (place: EntryPlace) => boolean) {
+    this.#skipsMasks = skipsMasks
+    this.#view = view
+    this.#wants = wants
+    this.#out.uint8(STATE.unknown)
+  }
+  get isFull(): boolean {
+    return this.#out.length >= ANSWER_BYTES
+  }
+  partition(_token: Token, key: Uint8Array): void {
+    this.#key = copyOf(key, 0, key.length)
+  }
+  rangeTombstone(): void {}
+  row(bytes: Buffer, from: number): boolean {
+    this.seen++
+    const clustering = bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))
+    if (!this.#wants({ view: this.#view, key: this.#key, clustering })) return true
+    if (this.#skipsMasks && !isWitnessed(this.#view, decodeRow(new ByteReader(bytes, from)))) return true
+    for (const part of [this.#key, clustering]) {
+      this.#out.uint32(part.length)
+      this.#out.bytes(part)
+    }
+    return !this.isFull
+  }
+  partitionEnd(): void {}
+
+  answer(state: number): Buffer {
+    const bytes = this.#out.take()
+    bytes[0] = state
+    return bytes
+  }
+}

@@ -1,0 +1,230 @@
+// Brings a view that is not immediate up to date, one base row at a time (docs/view-refresh.md).
+//
+// No write tells such a view anything, so entries cannot be compared one by one: a row that moves between two
+// comparisons would end up at both of its keys or at neither. Instead the first replica of a row does all its work:
+//
+// 1. It collects the view keys at which its rows have entries (entry-locator.ts), for a window of tokens at a time.
+// 2. It reads each row once, from all replicas.
+// 3. From that one state it gives the owners the row's entry, and after that a mask for each of its other keys.
+//
+// A job with a scope, or one that only prunes, selects rows by their entries, and moves each of these rows as a whole.
+//
+// INVARIANT: a window knows every key at which its remaining rows have an entry. Jobs on the same view take turns
+// page by page, and each adds the keys that it writes to the windows of the others.
+import type { RowView } from "../../../data/local-store.ts"
+import type { Row } from "../../../data/row.ts"
+import { encodeClustering } from "../../../data/row-format.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { MAX_TOKEN, commonRange, compareTokens, rangeContains } from "../../../data/token.ts"
+import type { Token, TokenRange } from "../../../data/topology.ts"
+import { entryVisible, isWitnessed } from "../../../data/view-entry.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import type { ReadPosition } from "../../reads/read-position.ts"
+import { type AgreedRows, NotAgreedError } from "./agreed-row.ts"
+import type { EntryLocator } from "./entry-locator.ts"
+import { viewPartitionKey } from "../entries/entry-mutation.ts"
+import { type EntryPlace, baseKeyOf, viewKeyOf } from "./entry-scrub.ts"
+import type { FailedRows } from "../entries/failed-rows.ts"
+import { type BaseKey, LocationWindow } from "./location-window.ts"
+import { type FoundEntry, type ScrubWalk, type WalkOrder, filterAtOnce, projectedAt } from "./scrub-walk.ts"
+
+/** Rows that have entries but were not in the scan of the base table are read so many at a time. Most are deleted. */
+const UNSCANNED_PER_PAGE = 32
+
+export interface RowRefreshOptions {
+  readonly rows: AgreedRows
+  readonly locator: EntryLocator
+  readonly walk: ScrubWalk
+  readonly failedRows: FailedRows
+  readonly windowBytes: number
+}
+
+export interface RefreshOrder extends WalkOrder {
+  /** `wants` goes by the view's key, so it may accept only some of a row's entries. */
+  readonly isScopeOfView: boolean
+}
+
+/** What the jobs on one view share on this node. */
+interface Shared {
+  readonly windows: Set<LocationWindow>
+  /** Resolves when the last job that asked for a turn has had it. */
+  lastTurn: Promise<unknown>
+  rounds: number
+}
+
+export class RowRefresh {
+  readonly #options: RowRefreshOptions
+  readonly #byView = new Map<TableId, Shared>()
+
+  constructor(options: RowRefreshOptions) {
+    this.#options = options
+  }
+
+  /** The caller closes it. */
+  round(base: TableSchema, view: TableSchema): RefreshRound {
+    const shared = this.#byView.get(view.id) ?? { windows: new Set(), lastTurn: Promise.resolve(), rounds: 0 }
+    this.#byView.set(view.id, shared)
+    shared.rounds++
+    return new RefreshRound(base, view, this.#options, shared, () => {
+      if (--shared.rounds === 0) this.#byView.delete(view.id)
+    })
+  }
+}
+
+/** One job's pass over ascending token ranges of the base table. */
+export class RefreshRound {
+  readonly #base: TableSchema
+  readonly #view: TableSchema
+  readonly #options: RowRefreshOptions
+  readonly #shared: Shared
+  readonly #closed: () => void
+  #window: LocationWindow | null = null
+
+  constructor(base: TableSchema, view: TableSchema, options: RowRefreshOptions, shared: Shared, closed: () => void) {
+    this.#base = base
+    this.#view = view
+    this.#options = options
+    this.#shared = shared
+    this.#closed = closed
+  }
+
+  close(): void {
+    if (this.#window !== null) this.#shared.windows.delete(this.#window)
+    this.#closed()
+  }
+
+  /**
+   * False: told to stop. Rejects with NotAgreedError or a RequestError. The round cannot go on after either.
+   * REQUIRES: this node is the first replica of the range, which lies behind those of earlier calls.
+   */
+  async walk(range: TokenRange, order: RefreshOrder): Promise<boolean> {
+    for (let left: TokenRange | null = range; left !== null; ) {
+      const isCovered = this.#window !== null && compareTokens(left.start, this.#window.range.end) < 0
+      if (!isCovered && !(await this.#locate(left.start, order))) return false
+      const window = this.#window as LocationWindow
+      const part: TokenRange = commonRange(left, window.range) as TokenRange
+      if (!(await this.#walkWithin(window, part, order))) return false
+      left = commonRange(left, { start: part.end, end: MAX_TOKEN })
+    }
+    return true
+  }
+
+  async #locate(start: Token, order: RefreshOrder): Promise<boolean> {
+    const { locator, windowBytes } = this.#options
+    const { windows } = this.#shared
+    if (this.#window !== null) windows.delete(this.#window)
+    const window = new LocationWindow(this.#base, { start, end: MAX_TOKEN }, windowBytes)
+    this.#window = window
+    // Entries that another job is writing now must have arrived before the scan starts.
+    await this.#inTurn(async () => void windows.add(window))
+    const found = (place: EntryPlace): void => {
+      if (!order.isScopeOfView && order.wants?.(place) === false) return
+      window.add(baseKeyOf(this.#base, place), viewKeyOf(place))
+    }
+    const pause = (): Promise<boolean> => order.page(start, 0)
+    const range = (): TokenRange => window.range
+    const skipsMasks = order.only === "ghosts"
+    if (!(await locator.locate(this.#view, { within: order.within, skipsMasks, range, found, pause }))) return false
+    window.seal()
+    return true
+  }
+
+  async #walkWithin(window: LocationWindow, range: TokenRange, order: RefreshOrder): Promise<boolean> {
+    for (let from: ReadPosition | null = null; ; ) {
+      const start: ReadPosition | null = from
+      const page = await this.#inTurn(async () => {
+        const read = await this.#options.walk.readPage(this.#base, range, start)
+        await this.#move(window, read.rows.map((row) => ({ key: row.key, clustering: row.row.clustering, row })), order)
+        return read
+      })
+      const { end } = page
+      // The partition in which a page ends may have more rows.
+      const isPassed = (token: Token): boolean =>
+        end === null ? compareTokens(token, range.end) <= 0 : compareTokens(token, end.token) < 0
+      if (!(await this.#moveUnscanned(window, range, isPassed, order))) return false
+      if (!(await order.page(end?.token ?? range.end, page.rows.length))) return false
+      if (end === null) return true
+      from = end
+    }
+  }
+
+  /** Rows that the scan passed without seeing them: a partition or range deletion covers them, or they were purged. */
+  async #moveUnscanned(
+    window: LocationWindow, range: TokenRange, isPassed: (token: Token) => boolean, order: RefreshOrder,
+  ): Promise<boolean> {
+    for (;;) {
+      const untaken = window.untaken(isPassed, UNSCANNED_PER_PAGE)
+      if (untaken.length === 0) return true
+      const keys = untaken.filter(({ token }) => rangeContains(range, token.high, token.low))
+      const last = keys.at(-1)
+      if (last === undefined) continue
+      await this.#inTurn(async () => {
+        const rows: ReadRow[] = []
+        await filterAtOnce(keys, order.concurrency, async ({ key, clustering }) => {
+          const row = await this.#options.rows.merged(this.#base, Buffer.from(key), Buffer.from(clustering))
+          rows.push({ key, clustering, row })
+          return true
+        })
+        await this.#move(window, rows, order)
+      })
+      if (!(await order.page(last.token, keys.length))) return false
+    }
+  }
+
+  async #move(window: LocationWindow, rows: readonly ReadRow[], order: RefreshOrder): Promise<void> {
+    const { counts } = order
+    if (window.isOverfull) throw new NotAgreedError("another job has moved too many rows of the view")
+    const wanted = rows.flatMap((row) => {
+      const located = window.take(row)
+      const entries = this.#entriesOf(row, located)
+      const reasons = order.only === "ghosts" ? this.#ghostsOf(row, located) : entries
+      return reasons.some((place) => order.wants?.(place) !== false) ? entries : []
+    })
+    const shown = wanted.filter(({ entry }) => isWitnessed(this.#view, entry))
+    for (const other of this.#shared.windows) {
+      if (other !== window) for (const place of shown) other.add(baseKeyOf(this.#base, place), viewKeyOf(place))
+    }
+    const { walk } = this.#options
+    const unsureBefore = counts.unsure
+    await walk.impose(shown, counts)
+    // A row keeps its old key until it has the new one. The next round comes back to this page.
+    if (counts.unsure > unsureBefore) return
+    await walk.impose(wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)), counts)
+  }
+
+  /** What the row makes at its own view key, and at the keys where it has entries. */
+  #entriesOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
+    const view = this.#view
+    if (row === null) return located.map((viewKey) => nothingAt(view, viewKey))
+    const viewKeys = [...this.#options.failedRows.keysToNotify(this.#base, view, null, row, row), ...located]
+    const byName = new Map(viewKeys.map((viewKey) => [encodeClustering(viewKey).toString("latin1"), viewKey]))
+    return [...byName.values()].map((viewKey) => projectedAt(this.#base, view, row, viewKey))
+  }
+
+  /** The located keys at which the row is not. */
+  #ghostsOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
+    const view = this.#view
+    return located.flatMap((viewKey) => {
+      const found = row === null ? nothingAt(view, viewKey) : projectedAt(this.#base, view, row, viewKey)
+      return entryVisible(view, found.entry, viewKey, this.#options.rows.nowSeconds) ? [] : [found]
+    })
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#shared.lastTurn.then(work)
+    this.#shared.lastTurn = turn.catch(() => undefined)
+    return turn
+  }
+}
+
+interface ReadRow extends BaseKey {
+  /** Null: no replica has a trace of it. */
+  readonly row: RowView | null
+}
+
+/** An entry without evidence. An owner that shows a row there replaces it (entry-scrub.ts). */
+function nothingAt(view: TableSchema, viewKey: readonly Buffer[]): FoundEntry {
+  const clustering = encodeClustering(viewKey.slice(view.partitionKey.length))
+  const entry: Row = { isStatic: false, clustering, marker: null, deletion: null, complexDeletions: [], cells: [] }
+  return { view, key: viewPartitionKey(view, viewKey), clustering, entry }
+}

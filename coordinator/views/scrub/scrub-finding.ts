@@ -1,0 +1,51 @@
+// A row of a view that differs from its base table, as `belvedere view verify` prints it: one line of JSON.
+//
+//   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2}, "view": {"b": {"value": 5, "writetime": 17}}, "base": {"b": …}}
+//
+// `view` is what the replica has, `base` what the base table says; null: there is no such row. `writetimes` has the newest timestamp
+// of either side, deletions and cells of the key included: of a ghost it says when the row left the key.
+import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
+import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
+import type { TableSchema } from "../../../data/schema.ts"
+import { toBigInt } from "../../../data/timestamp.ts"
+import { isWitnessed } from "../../../data/view-entry.ts"
+import { viewShape } from "../../../data/view-shape.ts"
+import { Buffer } from "../../../runtime/pure.ts"
+import { type Checked, type EntryPlace, viewKeyOf } from "./entry-scrub.ts"
+import type { Mismatch } from "../../cluster/view-jobs.ts"
+
+export function findingText(place: EntryPlace, { entry, wanted }: Checked, mismatch: Mismatch, replica: string): string {
+  const { view } = place
+  const values = viewKeyOf(place)
+  const key = [...view.partitionKey, ...view.clustering].map(({ name, type }, index) => `${jsonName(name)}: ${jsonText(type, values[index] ?? null)}`).join(", ")
+  const writetimes = `"writetimes": {"view": ${writetimeOf(entry)}, "base": ${writetimeOf(wanted)}}`
+  const rows = `"view": ${rowText(view, entry)}, "base": ${rowText(view, wanted)}`
+  return `{"mismatch": "${mismatch}", "replica": ${JSON.stringify(replica)}, "key": {${key}}, ${rows}, ${writetimes}}`
+}
+
+export function mismatchIn(finding: string): Mismatch {
+  return finding.split('"', 4)[3] as Mismatch
+}
+
+function writetimeOf(entry: Row | null): bigint | null {
+  const stamped = entry === null ? [] : [...entry.cells, entry.marker, entry.deletion].filter((each) => each !== null)
+  return stamped.length === 0 ? null : newest(stamped)
+}
+
+function rowText(view: TableSchema, entry: Row | null): string {
+  if (entry === null || !isWitnessed(view, entry)) return "null"
+  const { selectedColumns } = viewShape(view)
+  const columns = view.regulars.filter(({ id }) => selectedColumns.has(id))
+  const texts = columns.map(({ id, name, type }) => {
+    const cells = entry.cells.filter((cell) => cell.column === id)
+    const only = cells.find(({ path }) => path === null)
+    // Of a collection its elements' times say enough.
+    const value = only === undefined ? null : jsonText(type, only.kind === CELL_KIND.tombstone || only.value === null ? null : Buffer.from(only.value))
+    return cells.length === 0 ? null : `${jsonName(name)}: {${value === null ? `"elements": ${cells.length}` : `"value": ${value}`}, "writetime": ${newest(cells)}}`
+  })
+  return `{${texts.filter((text) => text !== null).join(", ")}}`
+}
+
+function newest(cells: readonly Pick<Cell, "timestampHigh" | "timestampLow">[]): bigint {
+  return cells.map(({ timestampHigh, timestampLow }) => toBigInt(timestampHigh, timestampLow)).reduce((a, b) => (a > b ? a : b))
+}

@@ -1,0 +1,252 @@
+// Compares views with their base tables, always and at a low rate, and mends what differs (docs/views.md, section 6). Each node does its
+// share: scrub-pass.ts.
+//
+// 1. A base table with views is gone through when something was written to it or to its views since the last whole pass began, or a node came
+//    back since: it may have lost something. Otherwise nothing is done.
+// 2. After each page there is a pause, so that all of this takes a hundredth of a core or so. It is the job `scrub-ID`, which
+//    can be paused or given another rate (job-pace.ts).
+// 3. Where a pass is, is kept in a file now and then: a restart goes on from there. What was written before the restart counts as new,
+//    so that another pass follows.
+//
+// On demand a view is gone through by all nodes at once and without pauses: ../jobs/.
+import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"
+import type { LocalStore } from "../../../data/local-store.ts"
+import type { TableId, TableSchema } from "../../../data/schema.ts"
+import { tokenOf } from "../../../data/token.ts"
+import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
+import { type Clock, type Timer, turnEnd } from "../../../runtime/clock.ts"
+import type { Pace } from "../../requests/backlog-pace.ts"
+import type { MessageRouter } from "../../requests/messages.ts"
+import type { ClusterMetadata, Liveness } from "../../cluster/cluster-metadata.ts"
+import { bucketOf } from "../../cluster/ring-buckets.ts"
+import { type Mismatch, jobId } from "../../cluster/view-jobs.ts"
+import type { VoidedTables } from "../../cluster/voided-tables.ts"
+import { AgreedRows, type ReadAnywhere } from "./agreed-row.ts"
+import { DirtyScrubs } from "./dirty-scrubs.ts"
+import { EntryLocator } from "./entry-locator.ts"
+import { type EntryPlace, EntryScrub, baseKeyOf } from "./entry-scrub.ts"
+import { RowRefresh } from "./row-refresh.ts"
+import { QUESTION, ScrubMessages } from "./scrub-messages.ts"
+import { type PassPlace, scrubObstacle, scrubShare } from "./scrub-pass.ts"
+import { type ScrubCounts, ScrubWalk, noCounts } from "./scrub-walk.ts"
+import { JobPace, type JobProgress } from "../state/job-pace.ts"
+import { isUnchanged } from "../state/view-state.ts"
+import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
+import type { FailedRows } from "../entries/failed-rows.ts"
+
+const LOOK_MS = 10_000
+/** Whoever has just started is busy, and so is who waited for it. */
+const FIRST_LOOK_MS = 60_000
+export const SCRUB_ROWS_PER_SECOND = 50
+/** A page with fewer rows still costs a read of a range. */
+const LEAST_ROWS_PER_PAGE = 50
+const SAVE_MS = 60_000
+
+/** What is known of the scrubs of one base table's views on this node; JSON. */
+export interface ScrubRecord {
+  /** Of the pass that was begun; null: it is over. */
+  readonly place: PassPlace | null
+  /** When the last whole pass ended; 0: there was none. */
+  readonly endedAtMicros: number
+  /** What it found. */
+  readonly mismatches: Readonly<Record<Mismatch, number>>
+}
+
+/** Where records outlive the process. */
+export interface ScrubFile {
+  read(): Readonly<Record<string, ScrubRecord>>
+  write(records: Readonly<Record<string, ScrubRecord>>): Promise<void>
+}
+
+export interface ScrubberOptions {
+  readonly self: number
+  /** Of this start of the node. */
+  readonly incarnation: number
+  readonly router: MessageRouter
+  readonly metadata: ClusterMetadata
+  readonly liveness: Liveness
+  readonly voided: VoidedTables
+  readonly clock: Clock
+  readonly store: () => LocalStore
+  readonly read: ReadAnywhere
+  readonly file: ScrubFile
+  readonly views: {
+    readonly dirty: DirtyRanges
+    readonly failedRows: FailedRows
+    refuseBuiltUntil(node: number, micros: number): void
+  }
+  /** Whether this node owes any view anything. */
+  readonly owes: () => boolean
+  /** Of scrubs of dirty ranges. */
+  readonly pace: Pace
+  readonly sizes?: InternalSizes
+  readonly log: (line: string) => void
+  readonly reportBug: ReportBug
+}
+
+const NEVER: ScrubRecord = { place: null, endedAtMicros: 0, mismatches: noCounts().mismatches }
+
+export class Scrubber {
+  readonly messages: ScrubMessages
+  readonly dirty: DirtyScrubs
+  readonly #options: ScrubberOptions
+  readonly entries: EntryScrub
+  readonly walk: ScrubWalk
+  readonly refresh: RowRefresh
+  readonly #records: Map<string, ScrubRecord>
+  /** Per base table, what had been written when its last whole pass began. */
+  readonly #seen = new Map<TableId, number>()
+  /** Of the passes that were begun and have not ended, by base table. */
+  readonly #paces = new Map<TableId, JobPace>()
+  #returns = 0
+  #savedMs = -Infinity
+  #timer: Timer | null = null
+  #isStopped = false
+
+  /** Registers its handlers with the router: before the router starts. */
+  constructor(options: ScrubberOptions) {
+    this.#options = options
+    const { self, metadata, clock, router, store, voided, sizes = DEFAULT_SIZES } = options
+    const messages = new ScrubMessages(router, clock, () => metadata.current().epoch, options.incarnation * 0x10000, (error) => this.#failed(error))
+    this.messages = messages
+    const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
+    const foundAhead = (place: EntryPlace): void => this.#markDirty(place)
+    this.entries = new EntryScrub({ store, rows, metadata, voided, clock, foundAhead })
+    this.walk = new ScrubWalk({
+      self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sizes,
+      sleep: (ms) => clock.sleep(ms),
+    })
+    const locator = new EntryLocator({ ...options, messages, stepEntries: sizes.refreshStepEntries })
+    this.refresh = new RowRefresh({
+      rows, locator, walk: this.walk, windowBytes: sizes.refreshWindowBytes,
+      failedRows: options.views.failedRows,
+    })
+    this.dirty = new DirtyScrubs({
+      ...options, messages, entries: this.entries, walk: this.walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
+    })
+    this.#records = new Map(Object.entries(options.file.read()))
+    messages.answer(QUESTION.owes, async () => Buffer.from([options.owes() ? 1 : 0]))
+    messages.answer(QUESTION.sync, () => {
+      // A scrub suspects an entry. If its row keeps changing, only a write that sends the whole entry can repair it.
+      store().scrub?.deriveInFull()
+      // A log that has failed never says that anything is durable: nobody is answered then.
+      return new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0))))
+    })
+  }
+
+  start(): void {
+    if (this.#options.store().scrub !== undefined) this.#lookIn(FIRST_LOOK_MS)
+  }
+  stop(): void {
+    this.#isStopped = true
+    if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
+  }
+
+  /** A node is back: with all that it had, or without. */
+  nodeUp(): void {
+    this.#returns++
+  }
+
+  /** Of a view's base table; entries of the view that wait to be replaced. */
+  status(view: TableSchema): ScrubRecord & { readonly held: number } {
+    return { ...(this.#records.get(String(view.view?.baseTable)) ?? NEVER), held: this.entries.heldOf(view.id) }
+  }
+
+  /** By job id. */
+  progress(): Record<string, JobProgress> {
+    const known = [...this.#paces].filter(([base]) => this.#options.metadata.current().schema.tableById(base) !== null)
+    return Object.fromEntries(known.map(([base, pace]) => [jobId("scrub", base), pace.progress]))
+  }
+
+  #lookIn(ms: number): void {
+    this.#timer = this.#options.clock.after(ms, () => {
+      void this.#look().then(() => {
+        if (!this.#isStopped) this.#lookIn(LOOK_MS)
+      })
+    })
+  }
+
+  async #look(): Promise<void> {
+    const { keyspaces } = this.#options.metadata.current().schema
+    const bases = [...keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ immediateViews }) => immediateViews.length > 0)
+    for (const { id } of bases) {
+      if (this.#isStopped) return
+      try {
+        await this.#scrub(id)
+      } catch (error) {
+        this.#failed(error)
+      }
+    }
+    if (!this.#isStopped) await this.entries.replaceHeld().catch((error: unknown) => this.#failed(error))
+  }
+
+  /** Goes through the views of the table, if there is a reason to. */
+  async #scrub(id: TableId): Promise<void> {
+    const { self, metadata } = this.#options
+    const snapshot = metadata.current()
+    const base = snapshot.schema.tableById(id)
+    if (base === null || scrubObstacle(snapshot, base.immediateViews) !== null) return
+    const changes = this.#changes(base)
+    const pace = this.#paces.get(id) ?? new JobPace(jobId("scrub", id), this.#options, SCRUB_ROWS_PER_SECOND)
+    if (this.#seen.get(id) === changes || pace.isPaused) return
+    this.#paces.set(id, pace)
+    const counts = noCounts()
+    const { place: from } = this.#record(base)
+    // A pass that is paused ends for now: other tables wait for their turn.
+    const goesOn = (): boolean => !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
+    const page = async (place: PassPlace, rows: number): Promise<boolean> => {
+      await this.#note(base, { ...this.#record(base), place }, false)
+      pace.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
+      await pace.rest(Math.max(rows, LEAST_ROWS_PER_PAGE), goesOn)
+      // While a pass takes hours, what it has found need not wait for its end.
+      if (goesOn()) await this.entries.replaceHeld()
+      return goesOn()
+    }
+    // Rows that lie here are read without a wait: a whole page of them would hold clients up for 6 ms.
+    const giveWay = (): Promise<void> => turnEnd(this.#options.clock)
+    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, giveWay, page }))) return
+    // A pass that went on from somewhere, or could not compare everything, is followed by another one.
+    if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
+    this.#paces.delete(id)
+    this.#tell(base, counts)
+    await this.#note(base, { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches }, true)
+  }
+
+  /** Held entries are in memory alone, and are let go when a message reaches them. The mark outlasts both. */
+  #markDirty(place: EntryPlace): void {
+    const bucket = bucketOf(tokenOf(baseKeyOf(this.entries.baseOf(place.view), place).key).high)
+    this.#options.views.dirty.suspect(place.view.id, bucket).catch((error: unknown) => this.#failed(error))
+  }
+
+  #changes(base: TableSchema): number {
+    const { scrub } = this.#options.store()
+    return [base, ...base.immediateViews].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#returns)
+  }
+
+  #record(base: TableSchema): ScrubRecord {
+    return this.#records.get(String(base.id)) ?? NEVER
+  }
+
+  async #note(base: TableSchema, record: ScrubRecord, isOver: boolean): Promise<void> {
+    const { clock, file, metadata } = this.#options
+    this.#records.set(String(base.id), record)
+    if (!isOver && clock.monotonicMs() - this.#savedMs < SAVE_MS) return
+    this.#savedMs = clock.monotonicMs()
+    for (const id of this.#records.keys()) if (metadata.current().schema.tableById(Number(id)) === null) this.#records.delete(id)
+    // Without it a restart begins from an earlier place.
+    await file.write(Object.fromEntries(this.#records)).catch((error: unknown) => this.#failed(error))
+  }
+
+  #tell(base: TableSchema, { mended, held, mismatches }: ScrubCounts): void {
+    if (mended + held === 0) return
+    const found = Object.entries(mismatches).filter(([, count]) => count > 0).map(([kind, count]) => `${count} ${kind}`).join(", ")
+    this.#options.log(`Views of ${base.keyspace}.${base.name} differed from it: ${found}; ${mended} mended, ${held} to be replaced`)
+  }
+
+  /** What cannot be done now is done later: a replica is down, a disk refuses. */
+  #failed(error: unknown): void {
+    const kind = kindOfError(error)
+    if (kind === "sharedState") throw error
+    if (kind === "request") this.#options.reportBug(error, "a scrub of views")
+  }
+}

@@ -1,0 +1,56 @@
+// How far this node's jobs have come, by job id, in one small file. A checkpoint only saves work: where the file cannot be read or
+// written, jobs go on from an earlier place.
+import { kindOfError } from "../../../runtime/bugs.ts"
+
+/** Between two checkpoints of a job. */
+export const CHECKPOINT_MS = 5000
+
+/** Replaced as a whole; `read` gives null when there is none. */
+export interface CheckpointFile {
+  read(): unknown
+  write(value: unknown): Promise<void>
+}
+
+export class Checkpoints<T> {
+  readonly #file: CheckpointFile
+  readonly #log: (line: string) => void
+  #byJob: Record<string, T> = {}
+  #writing: Promise<void> = Promise.resolve()
+
+  constructor(file: CheckpointFile, log: (line: string) => void) {
+    this.#file = file
+    this.#log = log
+    try {
+      this.#byJob = (file.read() ?? {}) as Record<string, T>
+    } catch (error) {
+      this.#failed(error)
+    }
+  }
+
+  get(job: string): T | undefined {
+    return this.#byJob[job]
+  }
+
+  /** REQUIRES: `checkpoint` is JSON and is not changed any more. */
+  set(job: string, checkpoint: T): Promise<void> {
+    this.#byJob[job] = checkpoint
+    return this.#write()
+  }
+
+  keepOnly(isWanted: (job: string) => boolean): void {
+    const kept = Object.entries(this.#byJob).filter(([job]) => isWanted(job))
+    if (kept.length === Object.keys(this.#byJob).length) return
+    this.#byJob = Object.fromEntries(kept)
+    void this.#write()
+  }
+
+  #write(): Promise<void> {
+    this.#writing = this.#writing.then(() => this.#file.write(this.#byJob)).catch((error: unknown) => this.#failed(error))
+    return this.#writing
+  }
+
+  #failed(error: unknown): void {
+    if (kindOfError(error) === "sharedState") throw error
+    this.#log(`Checkpoints of view jobs are not available: ${String(error)}`)
+  }
+}

@@ -1,0 +1,71 @@
+// Whether the conditions of a query stay within those of a view. Asked for each request, since values may be bound.
+import type { ColumnSchema, TableSchema, ViewFilter } from "../../data/schema.ts"
+import { unpackCollection } from "../../data/types/collections.ts"
+import { compareValues } from "../../data/types/type-operations.ts"
+import { Buffer } from "../../runtime/pure.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { BoundValues } from "../request.ts"
+import { compileTerm } from "../terms/compile-term.ts"
+import { type CompileContext, type TermValue, columnReceiver } from "../terms/term.ts"
+
+/** A column compared with a value; with = it is equal to any of several. */
+export interface Comparison {
+  readonly column: ColumnSchema
+  readonly operator: string
+  readonly values: readonly Buffer[]
+}
+
+/** The view's filters that compare. REQUIRES: none is of a computed column. */
+export function filterComparisons(base: TableSchema, filters: readonly ViewFilter[]): Comparison[] {
+  return filters.filter(({ operator }) => operator !== "IS NOT NULL").map(({ column: id, operator, value }) => {
+    const [column, bytes] = [base.columnById[id] as ColumnSchema, Buffer.from(value, "base64")]
+    return operator === "IN" ? { column, operator: "=", values: unpackCollection(bytes) } : { column, operator, values: [bytes] }
+  })
+}
+
+/**
+ * The comparisons among the relations, with a request's values. Null when one is null, unset or empty: keys and filters
+ * treat those differently. Both steps throw InvalidRequestError.
+ */
+export function compileComparisons(
+  table: TableSchema, relations: readonly Relation[], context: CompileContext,
+): (values: BoundValues) => Comparison[] | null {
+  const compiled = relations.flatMap((relation) => {
+    if (relation.kind !== "comparison" && relation.kind !== "in") return []
+    const column = table.columnByName.get(relation.column) as ColumnSchema
+    const given = relation.kind === "in" ? relation.values : { kind: "values" as const, values: [relation.value] }
+    const isList = given.kind === "marker"
+    const receiver = columnReceiver(table, isList ? { name: column.name, type: { kind: "list", element: column.type, frozen: true } } : column)
+    const terms = (isList ? [given.marker] : given.values).map((term) => compileTerm(term, receiver, { ...context, table }))
+    return [{ column, operator: relation.kind === "in" ? "=" : relation.operator, isList, terms }]
+  })
+  return (bound) => {
+    const comparisons: Comparison[] = []
+    for (const { column, operator, isList, terms } of compiled) {
+      const given = terms.map((term) => term.value(bound))
+      const values = isList && given.every(isPresent) ? given.flatMap((list) => unpackCollection(list)) : given
+      if (!values.every(isPresent)) return null
+      comparisons.push({ column, operator, values })
+    }
+    return comparisons
+  }
+}
+
+function isPresent(value: TermValue): value is Buffer {
+  return Buffer.isBuffer(value) && value.length > 0
+}
+
+/** True only if a row that satisfies all of `given` satisfies all of `wanted`. It does not know that `> 1` is `>= 2` among integers. */
+export function impliesAll(given: readonly Comparison[], wanted: readonly Comparison[]): boolean {
+  return wanted.every((one) => given.some((other) => other.column === one.column && implies(other, one)))
+}
+
+function implies(given: Comparison, wanted: Comparison): boolean {
+  if (given.operator !== "=" && given.operator[0] !== wanted.operator[0]) return false
+  const compare = compareValues(given.column.type)
+  return given.values.every((value) => wanted.values.some((limit) => {
+    const order = compare(value, 0, value.length, limit, 0, limit.length)
+    if (order === 0) return wanted.operator.endsWith("=") || !given.operator.endsWith("=")
+    return wanted.operator.startsWith(order < 0 ? "<" : ">")
+  }))
+}

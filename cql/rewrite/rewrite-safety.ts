@@ -1,0 +1,124 @@
+// When a view may answer a query that its table can answer too. The caller has established that the view holds the
+// rows. The checks here compare the two compiled plans: the view's must give the same values in the same order, and
+// read no more.
+//
+// CQL defines the order of rows within a partition, and of the partitions that a query names. It does not define the
+// order of the partitions of a scan, so that order may change, unless the query asks for tokens.
+import type { ColumnId, ColumnSchema, ViewDescriptor } from "../../data/schema.ts"
+import { keyFormOf } from "../../data/types/key-form.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import type { SelectDefinition } from "../select/select-definition.ts"
+import { nodesIn } from "../select/expression-tree.ts"
+import { type Query, isEquality } from "./query-on-view.ts"
+
+/** The types whose values are always short enough for a key. */
+const SHORT_TYPES: ReadonlySet<string> = new Set([
+  "boolean", "tinyint", "smallint", "int", "bigint", "float", "double",
+  "date", "time", "timestamp", "uuid", "timeuuid", "inet",
+])
+
+/** One query, compiled for the table and for one of its views. */
+export interface PlanPair {
+  readonly query: Query
+  readonly onTable: SelectDefinition
+  readonly onView: SelectDefinition
+}
+
+/** A column of the view's primary key, and the column of the table that it holds. */
+interface KeyPart {
+  readonly inView: ColumnSchema
+  readonly inTable: ColumnSchema
+}
+
+/** Whether the view's plan gives the table's answer at no higher cost. */
+export function isSafeRewrite(pair: PlanPair): boolean {
+  // A client that reads tokens may continue from the last one, which needs the order of the ring.
+  if (callsToken(pair.query)) return false
+  return keepsOrder(pair) && keepsKeyBytes(pair) && holdsLongValues(pair) && readsNoMore(pair)
+}
+
+export function callsToken({ selectors, where, limit }: Query): boolean {
+  // The walk visits the terms of relations as it does those of expressions.
+  const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
+  return nodes.some((node) => node.kind === "function" && node.name.name === "token")
+}
+
+/** Whether the view returns named partitions, and the rows of each partition, in the table's order. */
+function keepsOrder(pair: PlanPair): boolean {
+  const { query, onTable, onView } = pair
+  if (onTable.sortColumns > 0 || onView.sortColumns > 0) return false
+  if (onTable.selection.aggregates.length > 0 && onTable.grouping === null) return true
+  if (onTable.where.keys !== null && !namesSamePartitions(pair)) return false
+
+  // Columns that have one value take no part in the order.
+  const { table, grouping } = onTable
+  const partition = table.partitionKey.filter((column) => varies(query, column))
+  const clustering = table.clustering.slice(0, grouping?.clusteringColumns).filter((column) => varies(query, column))
+  if (clustering.length === 0) return true
+  const key = keyParts(pair).filter(({ inTable }) => varies(query, inTable))
+  const keepsPartitionsTogether = key.slice(0, partition.length).every(({ inTable }) => partition.includes(inTable))
+  return keepsPartitionsTogether && clustering.every((column, index) => {
+    const part = key[partition.length + index]
+    if (part?.inTable !== column || part.inView.kind !== "clustering") return false
+    return (part.inView.reversed !== onView.reversed) === (column.reversed !== onTable.reversed)
+  })
+}
+
+/** Whether the view's plan reads one partition for each that the table's plan reads, in the same order. */
+function namesSamePartitions(pair: PlanPair): boolean {
+  const { query, onTable } = pair
+  const ofTable = onTable.table.partitionKey.filter((column) => varies(query, column))
+  const ofView = keyParts(pair)
+    .filter(({ inView, inTable }) => inView.kind === "partition_key" && varies(query, inTable))
+  return ofTable.length === ofView.length && ofTable.every((column, index) => column === ofView[index]?.inTable)
+}
+
+/** Keys such as 1.5 and 1.50 are equal, and the view may show, sort or group another of them than the table. */
+function keepsKeyBytes(pair: PlanPair): boolean {
+  const hasGroups = pair.onView.table.view?.groups !== undefined
+  return keyParts(pair).every(({ inView, inTable }) => {
+    // A regular column keeps its bytes in the clustering of a view of rows, where it is compared by value.
+    const isKept = inTable.kind === "regular" && inView.kind === "clustering" && !hasGroups
+    return isKept || keyFormOf(inTable.type) === null
+  })
+}
+
+/** The view lacks a row whose value is too long for a key. A range could match such a row; a short value cannot. */
+function holdsLongValues(pair: PlanPair): boolean {
+  const isListed = ({ name }: ColumnSchema): boolean =>
+    pair.query.where.some((relation) => relation.column === name && (relation.kind === "in" || isEquality(relation)))
+  return keyParts(pair).every(({ inTable }) =>
+    inTable.kind !== "regular" || SHORT_TYPES.has(typeName(inTable.type)) || isListed(inTable))
+}
+
+/** Whether the view's plan reads a subset of the rows that the table's would. Nothing beats a lookup of single rows. */
+function readsNoMore(pair: PlanPair): boolean {
+  const { table, where } = pair.onTable
+  if (where.keys !== null) {
+    const namedColumns = where.clustering.filter(({ kind }) => kind !== "slice").length
+    if (namedColumns === table.clustering.length || !namesSamePartitions(pair)) return false
+  }
+  const soughtInView = soughtColumns(pair.onView)
+  const sought = keyParts(pair).filter(({ inView }) => soughtInView.includes(inView)).map(({ inTable }) => inTable)
+  return soughtColumns(pair.onTable).every((column) => sought.includes(column))
+}
+
+/** The columns whose restrictions select what is read, as opposed to filtering it. */
+function soughtColumns({ where }: SelectDefinition): ColumnSchema[] {
+  return [...(where.keys ?? []), ...where.clustering].flatMap(({ columns }) => columns)
+}
+
+/** In key order. The constant key of a view of the whole table is left out. */
+function keyParts({ onTable, onView }: PlanPair): KeyPart[] {
+  const view = onView.table
+  const { keyColumns } = view.view as ViewDescriptor
+  return [...view.partitionKey, ...view.clustering].flatMap((inView, index) => {
+    const inTable = onTable.table.columnById[keyColumns[index] as ColumnId] ?? null
+    return inTable === null ? [] : [{ inView, inTable }]
+  })
+}
+
+function varies({ where }: Query, { name }: ColumnSchema): boolean {
+  return !where.some((relation) => relation.column === name && isEquality(relation))
+}

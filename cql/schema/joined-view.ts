@@ -1,0 +1,171 @@
+// CREATE MATERIALIZED VIEW ... JOIN: two ordinary views by the joined columns, and the columns that readers see of both.
+//
+// The view's own table holds the left side. The right side is the right table itself where that has the key already, and
+// else a hidden view. No joined row is stored: join-read.ts makes them.
+import { isMultiCell } from "../../data/cql-type.ts"
+import type { ColumnDescriptor, ColumnId, JoinSide, Schema, TableDescriptor, TableSchema, ViewDescriptor, ViewJoin } from "../../data/schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { baseColumnOf } from "../../data/view-shape.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { Relation } from "../language/ast-relations.ts"
+import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
+import { isGrouped } from "./grouped-view.ts"
+import { freeze } from "../values/types.ts"
+import { hiddenName } from "./view-columns.ts"
+import { checkedRelation } from "./view-where.ts"
+import { checkedType, computationOf } from "../select/computation.ts"
+import { columnNode, columnsIn, expressionCql, selectorOf } from "../select/expression-tree.ts"
+import { type JoinDefinition, type Output, joinDefinition } from "./join-definition.ts"
+import { type BySide, JoinScope, SIDES, qualifiedCql } from "./join-scope.ts"
+import { joinedColumnsWithForms } from "./keys-by-value.ts"
+import { userFunctionNames } from "./view-source.ts"
+
+export interface JoinInput extends BySide<TableDescriptor> {
+  readonly statement: CreateViewStatement
+  readonly join: JoinClause
+  readonly schema: Schema
+  /** Makes an ordinary view of one of the tables. */
+  readonly buildSide: (statement: CreateViewStatement, side: JoinSide) => TableDescriptor
+}
+
+/** The view, and its hidden right side if it needs one. Masks are left to `withJoinMasks`. Throws InvalidRequestError. */
+export function joinedView(input: JoinInput): TableDescriptor[] {
+  const { statement, join } = input
+  checkTables(input)
+  const scope = new JoinScope(input.left, input.right, join)
+  const definition = joinDefinition(statement, join, scope)
+  const build = (side: JoinSide): TableDescriptor => input.buildSide(sideStatement(input, scope, definition, side), side)
+  const [left, right] = [build("left"), build("right")]
+  const { byBytes } = joinedColumnsWithForms({ rows: left, base: input.left }, { rows: right, base: input.right })
+  if ([left, right].some(({ view }) => view?.equalForms?.joined.some((id) => byBytes.includes(id)))) {
+    throw new InvalidRequestError(
+      "Cannot join by a clustering column whose equal values may differ in their bytes, as 1.5 and 1.50 do: join by a regular column",
+    )
+  }
+  const isRightStored = !repeatsTable(right, scope.tables.right)
+  const { columns, origins, apart } = shownColumns(scope, definition, { left, right }, userFunctionNames(input.schema, left.keyspace))
+  const { written: _, ...rightView } = right.view as ViewDescriptor
+  const view: ViewDescriptor = {
+    ...(left.view as ViewDescriptor),
+    whereClause: statement.where.map((relation) => relationCql(statement, relation, scope)).join(" AND "),
+    written: { from: input.left.id, selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })) },
+    join: {
+      isOuter: join.isOuter,
+      rightTable: input.right.id,
+      right: isRightStored ? right.id : input.right.id,
+      aliases: scope.aliases,
+      from: fromCql(join, scope),
+      on: definition.partitionKey.map((pair) => `${pair.left.fullName} = ${pair.right.fullName}`).join(" AND "),
+      columns,
+      origins: origins.map((each) =>
+        (each.side === "left" || isRightStored ? each : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId })),
+      apart,
+    },
+  }
+  // No name that a user can give has a dollar sign.
+  return [{ ...left, view }, ...(isRightStored ? [{ ...right, name: `${left.name}$right`, view: { ...rightView, partOf: left.id } }] : [])]
+}
+
+function checkTables({ statement, left, right }: JoinInput): void {
+  if (isGrouped(statement)) {
+    throw new InvalidRequestError(
+      "A materialized view with JOIN needs a PRIMARY KEY and cannot have groups: aggregate when the view is read",
+    )
+  }
+  for (const { name, view, compact } of [left, right]) {
+    if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
+    if (compact === true) {
+      throw new InvalidRequestError(`Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`)
+    }
+  }
+}
+
+/** The view of one side. Its columns are called by their expressions, `o.id`. */
+function sideStatement({ statement, join }: JoinInput, scope: JoinScope, definition: JoinDefinition, side: JoinSide): CreateViewStatement {
+  const partitionKey = definition.partitionKey.map((pair) => pair[side].fullName)
+  const clustering = definition.clustering.filter((each) => each.side === side)
+  const read = valuesOf(definition).flatMap(({ expression }) => columnsIn(expression)).filter((name) => scope.named(name).side === side)
+  const expressions = [...[...partitionKey, ...read].map(columnNode), ...clustering.map(({ expression }) => expression)]
+  const where = statement.where.flatMap((given) => {
+    const relation = checkedRelation(statement, given)
+    const found = scope.find(relation.column)
+    if (join.isOuter && found.side === "right") {
+      throw new InvalidRequestError(`A condition on ${found.fullName} leaves out the rows that LEFT JOIN is there to keep: use JOIN`)
+    }
+    return found.side === side ? [{ ...relation, column: found.column.name }] : []
+  })
+  return {
+    ...statement,
+    where,
+    selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
+    primaryKey: { partitionKey, clustering: clustering.map(({ expression }) => qualifiedCql(expression)) },
+    clusteringOrder: clustering.flatMap(({ expression, descending }) =>
+      (descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }])),
+    properties: statement.properties.filter(({ name }) => side === "left" || name !== "id"),
+  }
+}
+
+function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output[] {
+  const key = new Set([...partitionKey, ...clustering].map(({ name }) => name))
+  return outputs.filter(({ name }) => !key.has(name))
+}
+
+/** Whether the view would have all rows of its table, in the same places. */
+function repeatsTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
+  const { filters, keyColumns } = view as ViewDescriptor
+  return filters.length === 0 && keyColumns.every((id, index) => {
+    const [here, there] = [columns[index] as ColumnDescriptor, table.columnById[id]]
+    return here.kind === there?.kind && here.position === there.position && here.reversed === there.reversed
+  })
+}
+
+function shownColumns(
+  scope: JoinScope, definition: JoinDefinition, sides: BySide<TableDescriptor>, userFunctions: readonly string[],
+): Pick<ViewJoin, "columns" | "origins" | "apart"> {
+  const columns: ColumnDescriptor[] = []
+  const origins: ViewJoin["origins"][number][] = []
+  const byName = (side: JoinSide): ReadonlyMap<string, ColumnDescriptor> =>
+    new Map(sides[side].columns.toReversed().map((column) => [column.name, column]))
+  const named = { left: byName("left"), right: byName("right") }
+  const storedAs = (side: JoinSide, name: string): ColumnDescriptor => named[side].get(name) as ColumnDescriptor
+  const show = (side: JoinSide, name: string, changes: Partial<ColumnDescriptor>): ColumnId => {
+    const stored = storedAs(side, name)
+    origins.push({ shown: columns.length, side, stored: stored.id })
+    return columns.push({ ...stored, id: columns.length, ...changes }) - 1
+  }
+  for (const { name, left } of definition.partitionKey) show("left", left.fullName, { name })
+  definition.clustering.forEach(({ name, side, expression }, position) => show(side, qualifiedCql(expression), { name, position }))
+  const apart = origins.filter(({ side, stored }) => sides[side].view?.equalForms?.apart.includes(stored)).map(({ shown }) => shown)
+  const regular = { kind: "regular", position: -1, reversed: false } as const
+  for (const { name, expression } of valuesOf(definition)) {
+    const plain = expression.kind === "column" ? scope.named(expression.name) : null
+    if (plain !== null && storedAs(plain.side, plain.fullName).kind === "regular") {
+      show(plain.side, plain.fullName, { name })
+      continue
+    }
+    // Also a column of a side's key, which has no cell to tell its write time.
+    const type = checkedType(expression, scope.both, userFunctions)
+    const sources = columnsIn(expression).map((each) =>
+      show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }))
+    const computed = { ...computationOf(expression, scope.both), sources }
+    columns.push({ id: columns.length, name, type: isMultiCell(type) ? freeze(type) : type, ...regular, hidden: null, computed })
+  }
+  return { columns, origins, apart }
+}
+
+function fromCql({ isOuter }: JoinClause, { tables, aliases }: JoinScope): string {
+  const [left, right] = SIDES.map((side) => {
+    const { keyspace, name } = tables[side]
+    return `${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}${aliases[side] === name ? "" : ` AS ${quoteIdentifier(aliases[side])}`}`
+  })
+  return `${left} ${isOuter ? "LEFT JOIN" : "JOIN"} ${right}`
+}
+
+function relationCql(statement: CreateViewStatement, given: Relation, scope: JoinScope): string {
+  const relation = checkedRelation(statement, given)
+  const { fullName } = scope.find(relation.column)
+  if (relation.kind === "isNotNull") return `${fullName} IS NOT NULL`
+  if (relation.kind === "comparison") return `${fullName} ${relation.operator} ${expressionCql(relation.value)}`
+  const { values } = relation
+  return `${fullName} IN ${expressionCql(values.kind === "marker" ? values.marker : { kind: "tuple", elements: values.values })}`
+}

@@ -1,0 +1,124 @@
+// What a schema statement takes a permission for, by the schema of the moment: asked whenever the statement is worked out.
+import type { Permission } from "../../data/roles.ts"
+import type { AggregateDescriptor, FunctionDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import type { SchemaStatement } from "../language/ast-schema.ts"
+import type { FunctionName, TypeNode } from "../language/ast-terms.ts"
+import { resolveType } from "../values/types.ts"
+import type { SchemaNeed } from "../permissions/need.ts"
+import { ALL_KEYSPACES, allFunctionsResource, allTablesResource, functionResource, keyspaceResource, tableResource } from "../permissions/resources.ts"
+import { baseTablesOf } from "../../data/view-shape.ts"
+
+interface Site {
+  readonly schema: Schema
+  readonly descriptor: SchemaDescriptor
+  /** Of the session. */
+  readonly keyspace: string | null
+}
+
+/** Nothing for what the statement is refused for anyway: a keyspace that is not there, or one that no statement changes. */
+export function schemaNeeds(statement: SchemaStatement, site: Site): readonly SchemaNeed[] {
+  if (statement.kind === "createKeyspace") return [{ permission: "CREATE", resource: ALL_KEYSPACES }]
+  const keyspace = keyspaceOf(statement) ?? site.keyspace
+  if (keyspace === null || !site.descriptor.keyspaces.some(({ name }) => name === keyspace)) return []
+  const table = (permission: Permission, name: string): SchemaNeed[] => [{ permission, resource: tableResource(keyspace, name) }]
+  const allTables = (permission: Permission): SchemaNeed[] => [{ permission, resource: allTablesResource(keyspace) }]
+  switch (statement.kind) {
+    case "alterKeyspace":
+      return [{ permission: "ALTER", resource: keyspaceResource(keyspace) }]
+    case "dropKeyspace":
+      return [{ permission: "DROP", resource: keyspaceResource(keyspace) }]
+    case "createTable":
+    case "createType":
+      return allTables("CREATE")
+    case "alterType":
+      return allTables("ALTER")
+    case "dropType":
+      return allTables("DROP")
+    case "alterTable":
+      return table("ALTER", statement.table.name)
+    case "dropTable":
+      return table("DROP", statement.table.name)
+    case "createIndex":
+      return table("ALTER", statement.table.name)
+    case "createView": {
+      const from = statement.join === undefined ? [statement.baseTable] : [statement.baseTable, statement.join.table]
+      return from.flatMap(({ name }) => baseTables(site.schema, keyspace, name) ?? name).flatMap((name) => table("ALTER", name))
+    }
+    case "dropIndex": {
+      const base = indexedTable(site.schema, keyspace, statement.index.name)
+      return base === null ? [] : table("ALTER", base)
+    }
+    case "alterView":
+    case "dropView":
+      return (baseTables(site.schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name))
+    case "createFunction":
+      return functionNeeds(statement.function, statement.orReplace, statement.arguments.map(({ type }) => type), keyspace, site)
+    case "createAggregate":
+      return functionNeeds(statement.aggregate, statement.orReplace, statement.argumentTypes, keyspace, site)
+    case "dropFunction":
+      return dropNeeds(statement.function, statement.argumentTypes, keyspace, site)
+    case "dropAggregate":
+      return dropNeeds(statement.aggregate, statement.argumentTypes, keyspace, site)
+    case "createTrigger":
+      return [{ superuserFor: "Only superusers are allowed to perform CREATE TRIGGER queries" }]
+    case "dropTrigger":
+      // The spelling is Cassandra's.
+      return [{ superuserFor: "Only superusers are allowed to perfrom DROP TRIGGER queries" }]
+  }
+}
+
+function keyspaceOf(statement: Exclude<SchemaStatement, { kind: "createKeyspace" }>): string | null {
+  switch (statement.kind) {
+    case "alterKeyspace":
+    case "dropKeyspace":
+      return statement.keyspace
+    case "createType":
+    case "alterType":
+    case "dropType":
+      return statement.type.keyspace
+    case "dropIndex":
+      return statement.index.keyspace
+    case "createView":
+    case "alterView":
+    case "dropView":
+      return statement.view.keyspace
+    case "createFunction":
+    case "dropFunction":
+      return statement.function.keyspace
+    case "createAggregate":
+    case "dropAggregate":
+      return statement.aggregate.keyspace
+    default:
+      return statement.table.keyspace
+  }
+}
+
+function indexedTable(schema: Schema, keyspace: string, index: string): string | null {
+  return [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].find(({ indexes }) => indexes.some(({ name }) => name === index))?.name ?? null
+}
+
+/** Null: there is no such view. */
+function baseTables(schema: Schema, keyspace: string, view: string): string[] | null {
+  const found = schema.table(keyspace, view)?.view ?? null
+  return found === null ? null : baseTablesOf(found).flatMap((id) => schema.tableById(id)?.name ?? [])
+}
+
+type UserFunction = FunctionDescriptor | AggregateDescriptor
+
+function functionNeeds(name: FunctionName, orReplace: boolean, types: readonly TypeNode[], keyspace: string, site: Site): SchemaNeed[] {
+  const known = orReplace ? matching(name, types, keyspace, site)[0] : undefined
+  if (known === undefined) return [{ permission: "CREATE", resource: allFunctionsResource(keyspace) }]
+  return [{ permission: "ALTER", resource: functionResource(keyspace, known.name, known.argumentTypes) }]
+}
+
+function dropNeeds(name: FunctionName, types: readonly TypeNode[] | null, keyspace: string, site: Site): SchemaNeed[] {
+  return matching(name, types, keyspace, site).map((each) => ({ permission: "DROP", resource: functionResource(keyspace, each.name, each.argumentTypes) }))
+}
+
+function matching({ name }: FunctionName, types: readonly TypeNode[] | null, keyspaceName: string, { schema }: Site): UserFunction[] {
+  const keyspace = schema.keyspaces.get(keyspaceName)
+  if (keyspace === undefined) return []
+  const wanted = types?.map((type) => typeName(resolveType(type, { keyspace: keyspaceName, types: keyspace.types }))).join()
+  return [...keyspace.functions, ...keyspace.aggregates].filter((each) => each.name === name && (wanted === undefined || each.argumentTypes.map(typeName).join() === wanted))
+}

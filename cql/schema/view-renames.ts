@@ -1,0 +1,77 @@
+// ALTER TABLE ... RENAME in the views of the table. Entries go by ids, so only names and texts change.
+//
+// A view that Cassandra could have renames its column too, and so does one with groups. Any other keeps the names of its
+// columns, on which further views may stand: `id` becomes `key AS id`.
+import type { TableDescriptor, ViewDescriptor, ViewGroups, ViewJoin, WrittenView } from "../../data/schema.ts"
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import { InvalidRequestError } from "../errors.ts"
+import { renameInWhereClause, renameQualified } from "./where-text.ts"
+import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
+
+interface Rename {
+  readonly from: string
+  readonly to: string
+}
+
+/** `tables`: the table, then the views that depend on it. Throws InvalidRequestError. */
+export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Rename): TableDescriptor[] {
+  const following = tables.filter(({ view }) => view?.written === undefined).map(({ id }) => id)
+  return tables.map((table) => {
+    const { view } = table
+    if (view?.join !== undefined) return { ...table, view: renamedInJoin(view, view.join, tables[0] as TableDescriptor, rename) }
+    const columns = table.columns.map((column) => (column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column))
+    if (view === null) return { ...table, columns }
+    const { written, groups } = view
+    if (written !== undefined && !following.includes(written.from)) return table
+    if (groups !== undefined) checkGroups(groups, rename)
+    const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean => name === rename.from && text === quoteIdentifier(name)
+    const follows = written === undefined || (groups !== undefined && written.selectors.some(isOwnName))
+    const selectors = (written?.selectors ?? []).map((each) => (
+      { name: follows && isOwnName(each) ? rename.to : each.name, text: renamedIn(each.text, rename) }))
+    return {
+      ...table,
+      columns: follows ? columns : table.columns,
+      view: {
+        ...view,
+        whereClause: renameInWhereClause(view.whereClause, rename.from, rename.to),
+        ...(written === undefined ? {} : { written: { ...written, selectors } }),
+        ...(groups === undefined || !follows ? {} : { groups: renamedGroups(groups, rename) }),
+      },
+    }
+  })
+}
+
+function renamedIn(expression: string, { from, to }: Rename): string {
+  return expressionCql(replaceColumns(parseExpression(expression), (name) => columnNode(name === from ? to : name)))
+}
+
+function checkGroups({ columns, having }: ViewGroups, { from, to }: Rename): void {
+  const cannot = `Cannot rename column ${quoteIdentifier(from)}`
+  if (columns.some(({ name }) => name === to)) {
+    throw new InvalidRequestError(`${cannot} to ${quoteIdentifier(to)}: a materialized view computes a column with that name`)
+  }
+  if (having !== undefined && columns.some(({ name, kind }) => name === from && kind === "regular")) {
+    throw new InvalidRequestError(`${cannot}: a materialized view with HAVING has an alias of that name`)
+  }
+}
+
+function renamedGroups(groups: ViewGroups, { from, to }: Rename): ViewGroups {
+  return {
+    ...groups,
+    columns: groups.columns.map((column) => (column.name === from && column.kind !== "regular" ? { ...column, name: to } : column)),
+    selectors: groups.selectors.map((text) => renamedIn(text, { from, to })),
+    ...(groups.having === undefined ? {} : { having: renameInWhereClause(groups.having, from, to) }),
+  }
+}
+
+function renamedInJoin(view: ViewDescriptor, join: ViewJoin, { id }: TableDescriptor, { from, to }: Rename): ViewDescriptor {
+  const aliases = [...(view.baseTable === id ? [join.aliases.left] : []), ...(join.rightTable === id ? [join.aliases.right] : [])]
+  const renamed = (text: string): string => renameQualified(text, aliases, from, to)
+  const written = view.written as WrittenView
+  return {
+    ...view,
+    whereClause: renamed(view.whereClause),
+    written: { ...written, selectors: written.selectors.map(({ name, text }) => ({ name, text: renamed(text) })) },
+    join: { ...join, on: renamed(join.on) },
+  }
+}

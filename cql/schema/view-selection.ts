@@ -1,0 +1,60 @@
+// The SELECT clause of CREATE MATERIALIZED VIEW: the names that the view's columns get, and what they are in the base.
+import type { ColumnSchema, TableSchema, WrittenView } from "../../data/schema.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { Selector } from "../language/ast-dml.ts"
+import type { CreateViewStatement } from "../language/ast-schema.ts"
+import { checkColumnName } from "./columns.ts"
+import { columnNode, expressionCql, selectorName, selectorOf } from "../select/expression-tree.ts"
+import type { ViewSource } from "./view-source.ts"
+
+export interface ViewSelection {
+  /** By the view's name for it: a column of the base, or a computed one. No column of the base is in it twice. */
+  readonly columns: ReadonlyMap<string, ColumnSchema>
+  /** Null: columns of a table under their own names, as in Cassandra. */
+  readonly written: WrittenView | null
+}
+
+/** Throws InvalidRequestError. */
+export function viewSelection(statement: CreateViewStatement, source: ViewSource, isExtended: boolean): ViewSelection {
+  const { from } = source
+  const view = statement.view.name
+  const selectors = statement.selectors ?? from.columns.map(({ name }) => selectorOf(columnNode(name), name))
+  const columns = new Map<string, ColumnSchema>()
+  for (const selector of selectors) {
+    if (!isExtended) checkPlain(selector)
+    const name = selectorName(selector)
+    const column = source.resolve(selector.selectable, name)
+    checkColumnName(name)
+    if ((columns.get(name) ?? column).id !== column.id) throw twoColumns(view, name)
+    columns.set(name, column)
+  }
+  const sources = new Set([...columns.values()].flatMap(({ id }) => source.sourcesOf(id)))
+  const used = source.base.statics.find((column) => sources.has(column))
+  if (used !== undefined) throw new InvalidRequestError(`Cannot include static column '${used.name}' in materialized view '${view}'`)
+  // Of a column that is selected under several names, the one in the key is stored.
+  const stored = new Set<number>()
+  for (const name of new Set([...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering, ...columns.keys()])) {
+    const column = columns.get(name)
+    if (column === undefined) continue
+    if (stored.has(column.id)) columns.set(name, source.copyOf(column))
+    stored.add(column.id)
+  }
+  return { columns, written: writtenView(from, selectors) }
+}
+
+export function twoColumns(view: string, name: string): InvalidRequestError {
+  return new InvalidRequestError(`Materialized view '${view}' has two columns ${name}: give one another name with AS`)
+}
+
+function checkPlain({ selectable, alias, text }: Selector): void {
+  if (alias !== null) throw new InvalidRequestError(`Cannot use aliases when defining a materialized view (got ${text} AS ${alias})`)
+  if (selectable.kind !== "column") {
+    throw new InvalidRequestError(`Can only select columns by name when defining a materialized view (got ${text})`)
+  }
+}
+
+function writtenView(from: TableSchema, selectors: readonly Selector[]): WrittenView | null {
+  const isPlain = (selector: Selector): boolean => selector.selectable.kind === "column" && selector.selectable.name === selectorName(selector)
+  if (from.view === null && selectors.every(isPlain)) return null
+  return { from: from.id, selectors: selectors.map((each) => ({ name: selectorName(each), text: expressionCql(each.selectable) })) }
+}

@@ -1,0 +1,132 @@
+// What a new view selects FROM, a table or another view, in terms of the base table.
+//
+// Every expression resolves to a column of the base, or to a computed one with an id from FIRST_COMPUTED_ID on. A view on a
+// view takes over the expressions and conditions of its parent, so the base table feeds both and neither waits for the other.
+import { isMultiCell } from "../../data/cql-type.ts"
+import type {
+  ColumnId, ColumnSchema, ComputedColumn, Schema, TableSchema, ViewDescriptor, ViewFilter,
+} from "../../data/schema.ts"
+import { typeName } from "../../data/types/type-name.ts"
+import { FIRST_COMPUTED_ID, baseColumnOf } from "../../data/view-shape.ts"
+import { InvalidRequestError } from "../errors.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { freeze } from "../values/types.ts"
+import { checkedType, computationOf, expressionOf } from "../select/computation.ts"
+import { columnNode, expressionCql, parseExpression, replaceColumns } from "../select/expression-tree.ts"
+
+export class ViewSource {
+  readonly from: TableSchema
+  readonly base: TableSchema
+  readonly #userFunctions: readonly string[]
+  readonly #computed: ComputedColumn[] = []
+  /** By sources and text. */
+  readonly #known = new Map<string, ComputedColumn>()
+
+  /** REQUIRES: `from` is a table of the schema, or a view without groups and joins. */
+  constructor(from: TableSchema, schema: Schema) {
+    this.from = from
+    this.base = from.view === null ? from : (schema.tableById(from.view.baseTable) as TableSchema)
+    this.#userFunctions = userFunctionNames(schema, from.keyspace)
+  }
+
+  /** `node` names columns of FROM. The result is called `name`. Throws InvalidRequestError. */
+  resolve(node: Selectable, name: string): ColumnSchema {
+    const named = this.from.columnByName
+    if (node.kind !== "column" || !named.has(node.name)) checkedType(node, this.from, this.#userFunctions)
+    const inner = node.kind === "column" ? named.get(node.name) : undefined
+    const column = this.#ofBase(overBase(node, this.from, this.base))
+    return { ...column, name, reversed: inner?.reversed ?? false }
+  }
+
+  /** A column with the same values that is computed. A view stores each column of the base once. */
+  copyOf(column: ColumnSchema): ColumnSchema {
+    if (column.id >= FIRST_COMPUTED_ID) return column
+    return { ...this.#compute(baseNode(this.base, column.id)), name: column.name, reversed: column.reversed }
+  }
+
+  /** Null for a column of the base. */
+  computation(id: ColumnId): ComputedColumn | null {
+    return this.#computed[id - FIRST_COMPUTED_ID] ?? null
+  }
+
+  /** The columns of the base that a column is, or is computed from. */
+  sourcesOf(id: ColumnId): ColumnSchema[] {
+    return (this.computation(id)?.sources ?? [id]).map((source) => this.base.columnById[source] as ColumnSchema)
+  }
+
+  /** The regular ones among the sources, each once: their cells are the evidence for these keys or conditions. */
+  evidenceOf(ids: readonly ColumnId[]): ColumnSchema[] {
+    const sources = [...new Set(ids.flatMap((id) => this.sourcesOf(id)))].filter(({ kind }) => kind === "regular")
+    const many = sources.find(({ type }) => isMultiCell(type))
+    if (many === undefined) return sources
+    throw new InvalidRequestError(
+      `Keys and conditions of a materialized view cannot be computed from non-frozen column '${many.name}': ` +
+        `use a column of type ${typeName(freeze(many.type))}`,
+    )
+  }
+
+  /** What a base row must satisfy to be in FROM. */
+  inheritedFilters(): ViewFilter[] {
+    const { view } = this.from
+    if (view === null) return []
+    return [...view.filters, ...view.keyColumns.map(notNull)].map((filter) => ({
+      ...filter, column: this.#ofBase(definedAs(view, this.base, filter.column)).id,
+    }))
+  }
+
+  #ofBase(node: Selectable): ColumnSchema {
+    return node.kind === "column" ? (this.base.columnByName.get(node.name) as ColumnSchema) : this.#compute(node)
+  }
+
+  #compute(node: Selectable): ColumnSchema {
+    const computation = computationOf(node, this.base)
+    const name = `${computation.sources.join()} ${computation.text}`
+    let computed = this.#known.get(name)
+    if (computed === undefined) {
+      // By way of its text, which is what nodes will run: the parser has limits.
+      const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
+      computed = { id: FIRST_COMPUTED_ID + this.#computed.length, type: isMultiCell(type) ? freeze(type) : type, ...computation }
+      this.#computed.push(computed)
+      this.#known.set(name, computed)
+    }
+    return { id: computed.id, name: "", type: computed.type, kind: "regular", position: -1, reversed: false, hidden: null }
+  }
+}
+
+/** Names of the columns of a table or view that hold the primary key of the base table. */
+export function rowKeyOf({ partitionKey, clustering, view }: TableSchema): string[] {
+  const isAdded = (held: ColumnId): boolean => held >= FIRST_COMPUTED_ID || view?.newKeyColumns.includes(held) === true
+  return [...partitionKey, ...clustering].filter((_, index) => !isAdded(view?.keyColumns[index] ?? 0)).map(({ name }) => name)
+}
+
+export function notNull(column: ColumnId): ViewFilter {
+  return { column, operator: "IS NOT NULL", value: "" }
+}
+
+export function userFunctionNames(schema: Schema, keyspace: string): string[] {
+  const found = schema.keyspaces.get(keyspace)
+  return [...(found?.functions ?? []), ...(found?.aggregates ?? [])].map(({ name }) => name)
+}
+
+/** An expression over the columns of `from`, as one over those of its base. */
+export function overBase(node: Selectable, from: TableSchema, base: TableSchema): Selectable {
+  const { view } = from
+  if (view === null) return node
+  const stored = (id: ColumnId): Selectable => definedAs(view, base, baseColumnOf(view, id) as ColumnId)
+  return replaceColumns(node, (name) => {
+    const { id, computed } = from.columnByName.get(name) as ColumnSchema
+    const inner = computed === undefined ? stored(id) : expressionOf(computed, stored)
+    const isBare = node.kind === "column" || !["arithmetic", "negation", "typeHint"].includes(inner.kind)
+    return isBare ? inner : { kind: "tuple", elements: [inner] }
+  })
+}
+
+/** `id`: as in the view's `keyColumns` and `filters`. */
+function definedAs(view: ViewDescriptor, base: TableSchema, id: ColumnId): Selectable {
+  const computed = view.computed?.find((each) => each.id === id)
+  return computed === undefined ? baseNode(base, id) : expressionOf(computed, (source) => baseNode(base, source))
+}
+
+function baseNode(base: TableSchema, id: ColumnId): Selectable {
+  return columnNode((base.columnById[id] as ColumnSchema).name)
+}

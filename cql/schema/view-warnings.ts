@@ -1,0 +1,131 @@
+// Warnings of CREATE MATERIALIZED VIEW: where a view would silently differ from the same query in SQL, and what to
+// write instead.
+import { resolveTable } from "../../data/resolve-schema.ts"
+import type { ColumnSchema, Schema, TableDescriptor, TableSchema } from "../../data/schema.ts"
+import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
+import { baseColumnOf } from "../../data/view-shape.ts"
+import type { CreateViewStatement, JoinClause } from "../language/ast-schema.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { groupKeysOf, isGrouped } from "./grouped-view.ts"
+import { isNativeAggregate } from "../select/select-having.ts"
+import { SelectableCompiler, isTerm } from "../select/selectable.ts"
+import { groupsDefinition } from "../select/view-aggregates.ts"
+import { BindVariables } from "../terms/bind-variables.ts"
+import { TIMELESS } from "../select/computation.ts"
+import { columnsIn, expressionCql, nodesIn, parseExpression } from "../select/expression-tree.ts"
+import { JoinScope } from "./join-scope.ts"
+
+const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "int"])
+
+/** A new view with aggregates. */
+interface GroupedView {
+  readonly statement: CreateViewStatement
+  /** The table or view behind FROM. */
+  readonly from: TableSchema
+  /** The expressions of GROUP BY, by their names in the view. */
+  readonly keys: ReadonlyMap<string, Selectable>
+  readonly view: TableSchema
+  readonly schema: Schema
+}
+
+/** `from`: the table or view behind FROM. REQUIRES: `view` was made of the statement. */
+export function viewWarnings(
+  statement: CreateViewStatement, from: TableDescriptor, view: TableDescriptor, schema: Schema,
+): string[] {
+  const { join } = statement
+  if (join !== undefined) {
+    const right = schema.tableById(view.view?.join?.rightTable as number) as TableSchema
+    return joinWarnings(statement, join, new JoinScope(from, right.descriptor, join))
+  }
+  if (!isGrouped(statement)) return []
+  const source = resolveTable(from)
+  const grouped = { statement, from: source, keys: groupKeysOf(statement, source), view: resolveTable(view), schema }
+  return [...new Set([...nullGroupWarnings(grouped), ...floorWarnings(grouped), ...sumWarnings(grouped)])]
+}
+
+/** A joined column is the partition key of both sides, so a row that has no value in it is stored in neither. */
+function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, scope: JoinScope): string[] {
+  const restricted = new Set(where.flatMap((relation) => ("column" in relation ? [scope.find(relation.column)] : [])))
+  const nullable = join.on.flat().map((name) => scope.find(name))
+    .filter((joined) => joined.column.kind === "regular" && !restricted.has(joined))
+  const despite = join.isOuter ? ", although it is a LEFT JOIN" : ""
+  return nullable.map(({ fullName }) => nullWarning(view.name, fullName, despite))
+}
+
+function nullGroupWarnings({ statement, from, keys }: GroupedView): string[] {
+  const restricted = new Set(statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : [])))
+  const unrestricted = [...keys].filter(([name]) => !restricted.has(name) || from.columnByName.has(name))
+  return unrestricted.flatMap(([, expression]) => columnsIn(expression))
+    .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
+    .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), ": null forms no group"))
+}
+
+/** A view has a value in each column that its own WHERE restricts. */
+function mayBeNull({ kind, id }: ColumnSchema, { view }: TableSchema): boolean {
+  if (kind !== "regular") return false
+  return view === null || !view.filters.some(({ column }) => column === baseColumnOf(view, id))
+}
+
+function nullWarning(view: string, column: string, detail: string): string {
+  return `Materialized view '${view}' leaves out rows in which ${column} is null${detail}. `
+    + `Store a placeholder value to include them, or write WHERE ${column} IS NOT NULL to confirm`
+}
+
+/** Without a third argument, floor() counts from 1970 and fails for earlier times. Dates are often earlier. */
+function floorWarnings({ statement, from, keys, schema }: GroupedView): string[] {
+  return [...keys.values()].flatMap(nodesIn).flatMap((node) => {
+    if (node.kind !== "function" || node.name.name !== "floor" || node.arguments.length !== 2) return []
+    if (typeOf(node, from, schema) !== "date") return []
+    const started = `floor(${node.arguments.map(expressionCql).join(", ")}, '1900-01-01')`
+    return [
+      `Materialized view '${statement.view.name}' leaves out dates before 1970, `
+      + `for which ${expressionCql(node)} fails. Write an earlier start: ${started}`,
+    ]
+  })
+}
+
+function sumWarnings({ view, schema }: GroupedView): string[] {
+  const isNarrow = (node: Selectable): boolean => NARROW_INTEGERS.has(typeOf(node, view, schema))
+  return [...groupsDefinition(view).nodes].flatMap((node) => {
+    if (node.kind !== "function" || node.name.name !== "sum" || !isNativeAggregate(node)) return []
+    const argument = node.arguments[0] as Selectable
+    const type = typeOf(node, view, schema)
+    if (type !== "bigint" && !NARROW_INTEGERS.has(type)) return []
+    // A bigint holds the sum of four billion ints.
+    if (type === "bigint" && argument.kind === "cast" && isNarrow(argument.operand)) return []
+    const isUntyped = columnsIn(argument).length === 0 && argument.kind !== "typeHint"
+    const typed = isUntyped ? withTypeHint(argument, type) : argument
+    const wider = type === "bigint" || isComputed(typed) ? "varint" : "bigint"
+    return [
+      `${expressionCql(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. `
+      + `Write sum(${expressionCql(widened(typed, wider))}) instead`,
+    ]
+  })
+}
+
+/** CAST takes a constant only if its type is given. */
+function withTypeHint(term: Selectable, type: string): Selectable {
+  const text = expressionCql(term)
+  return parseExpression(`(${type}) ${term.kind === "constant" ? text : `(${text})`}`)
+}
+
+function isComputed(node: Selectable): boolean {
+  return node.kind === "negation" ? isComputed(node.operand) : node.kind === "arithmetic" || node.kind === "tuple"
+}
+
+/** Casts the operands rather than the result, since a product can wrap around before it is summed. */
+function widened(node: Selectable, type: string): Selectable {
+  if (node.kind === "arithmetic") {
+    const operand = (each: Selectable): Selectable => (isTerm(each) ? each : widened(each, type))
+    return { ...node, left: operand(node.left), right: operand(node.right) }
+  }
+  if (node.kind === "negation") return { ...node, operand: widened(node.operand, type) }
+  // Parentheses are a tuple of one element.
+  if (node.kind === "tuple") return { ...node, elements: node.elements.map((each) => widened(each, type)) }
+  return parseExpression(`CAST(${expressionCql(node)} AS ${type})`)
+}
+
+function typeOf(node: Selectable, table: TableSchema, schema: Schema): string {
+  const context = { schema, keyspace: table.keyspace, table, variables: new BindVariables(), functions: TIMELESS }
+  return typeName(new SelectableCompiler(table, context).compile(node).type)
+}

@@ -1,0 +1,107 @@
+// The expressions of view definitions as trees: walked, changed, printed and parsed again.
+import { quoteIdentifier } from "../../data/types/type-name.ts"
+import type { Selector } from "../language/ast-dml.ts"
+import type { Selectable } from "../language/ast-terms.ts"
+import { parseSelectable } from "../language/parse-selectables.ts"
+import { TokenStream } from "../language/token-stream.ts"
+import { typeNodeText } from "../values/types.ts"
+import { termCql } from "../terms/term-text.ts"
+
+/** Throws SyntaxError. */
+export function parseExpression(text: string): Selectable {
+  const stream = new TokenStream(text)
+  const node = parseSelectable(stream)
+  stream.expectEnd()
+  return node
+}
+
+export function columnNode(name: string): Selectable {
+  return { kind: "column", name }
+}
+
+/** `node AS name`; without the alias where it is the column of that name. */
+export function selectorOf(node: Selectable, name: string): Selector {
+  return { selectable: node, alias: node.kind === "column" && node.name === name ? null : name, text: expressionCql(node) }
+}
+
+/** A copy of the tree. From the top down, a node for which `replacement` gives another is replaced, and not looked into. */
+export function replaceNodes(node: Selectable, replacement: (node: Selectable) => Selectable | null): Selectable {
+  const copy = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(copy)
+    if (typeof value !== "object" || value === null) return value
+    const replaced = "kind" in value ? replacement(value as Selectable) : null
+    // Types have kinds too, and are no expressions.
+    return replaced ?? Object.fromEntries(Object.entries(value).map(([key, part]) => [key, key === "type" ? part : copy(part)]))
+  }
+  return copy(node) as Selectable
+}
+
+export function replaceColumns(node: Selectable, replacement: (name: string) => Selectable): Selectable {
+  return replaceNodes(node, (each) => (each.kind === "column" ? replacement(each.name) : null))
+}
+
+/** The node and all within it. */
+export function nodesIn(node: Selectable): Selectable[] {
+  const nodes: Selectable[] = []
+  replaceNodes(node, (each) => {
+    nodes.push(each)
+    return null
+  })
+  return nodes
+}
+
+/** Names, each once, from left to right. */
+export function columnsIn(node: Selectable): string[] {
+  return [...new Set(nodesIn(node).flatMap((each) => (each.kind === "column" ? [each.name] : [])))]
+}
+
+/** As CQL that reads back as the same tree. Parentheses are in the tree already, as tuples of one element. */
+export function expressionCql(node: Selectable): string {
+  const list = (nodes: readonly Selectable[]): string => nodes.map(expressionCql).join(", ")
+  switch (node.kind) {
+    case "constant":
+    case "null":
+    case "marker":
+      return termCql(node)
+    case "column":
+      return quoteIdentifier(node.name)
+    case "countRows":
+      return "count(*)"
+    case "cellAttribute":
+      return `${node.attribute}(${expressionCql(node.operand)})`
+    case "field":
+      return `${expressionCql(node.operand)}.${quoteIdentifier(node.field)}`
+    case "element":
+      return `${expressionCql(node.operand)}[${expressionCql(node.key)}]`
+    case "slice":
+      return `${expressionCql(node.operand)}[${[node.from, node.to].map((bound) => (bound === null ? "" : expressionCql(bound))).join(" .. ")}]`
+    case "list":
+      return `[${list(node.elements)}]`
+    case "set":
+      return `{${list(node.elements)}}`
+    case "tuple":
+      return `(${list(node.elements)})`
+    case "map":
+      return `{${node.entries.map(({ key, value }) => `${expressionCql(key)}: ${expressionCql(value)}`).join(", ")}}`
+    case "udt":
+      return `{${node.fields.map(({ name, value }) => `${quoteIdentifier(name)}: ${expressionCql(value)}`).join(", ")}}`
+    case "function":
+      return `${node.name.keyspace === null ? "" : `${node.name.keyspace}.`}${node.name.name}(${list(node.arguments)})`
+    case "typeHint":
+      return `(${typeNodeText(node.type)}) ${expressionCql(node.operand)}`
+    case "cast":
+      return `CAST(${expressionCql(node.operand)} AS ${typeNodeText(node.type)})`
+    case "arithmetic":
+      return `${expressionCql(node.left)} ${node.operator} ${expressionCql(node.right)}`
+    case "negation":
+      // Two minus signs in a row would begin a comment.
+      return `-${expressionCql(node.operand).replace(/^-/, " -")}`
+  }
+}
+
+/** The alias, else the column's name, else one made of the text: count(*) is `count`, lower(email) is `lower_email`. */
+export function selectorName({ selectable, alias, text }: Selector): string {
+  if (alias !== null) return alias
+  if (selectable.kind === "column") return selectable.name
+  return text.toLowerCase().replaceAll(/[^a-z0-9_]+/g, "_").replaceAll(/^_+|_+$/g, "")
+}

@@ -1,0 +1,88 @@
+// A node's steps of a backup (backup/take-backup.ts), each with the backup's `tag`, and with `partial` when some nodes
+// are down.
+import { canonicalJson } from "../../data/canonical-json.ts"
+import type { Timer } from "../../runtime/clock.ts"
+import { sstablePath } from "../../storage/directory/data-directory.ts"
+import { checkSnapshotName } from "../../storage/directory/snapshots.ts"
+import type { NodeBackup } from "./backup-manifest.ts"
+import { type BackupRing, backupRing } from "./backup-ring.ts"
+import { OperationError } from "./member-operations.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { type Controls, storageOf, wholeNumber, withAllData } from "./control.ts"
+
+/** Whoever asked for the hold may have died. Most drivers wait longer than this. */
+const LONGEST_HOLD_MS = 8000
+const PIECE_BYTES = 1024 * 1024
+
+const HOLDS = new WeakMap<NodeParts, { readonly tag: string | null; readonly timer: Timer }>()
+
+export const BACKUP_CONTROLS: Controls = withAllData({
+  backuphold: async (node, parameters) => {
+    const { protocol, ports: { clock } } = node
+    checkSnapshotName(parameters.get("tag") ?? "")
+    if (HOLDS.has(node)) throw new OperationError("Another backup is being taken")
+    checkSettled(node, parameters)
+    HOLDS.set(node, { tag: parameters.get("tag"), timer: clock.after(LONGEST_HOLD_MS, () => release(node)) })
+    protocol.hold(true)
+    while (protocol.hasRequests) {
+      await clock.sleep(1)
+      checkHeld(node, parameters)
+    }
+  },
+  backupsnapshot: async (node, parameters) => {
+    checkHeld(node, parameters)
+    checkSettled(node, parameters)
+    const ring = parameters.has("partial") ? backupRing(node.metadata.current()) : null
+    const tag = parameters.get("tag") ?? ""
+    const { schemaDescriptor: schema, roles, nodes } = node.metadata.current()
+    const stored = schema.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view === null)
+    const damaged = stored.find(({ id }) => (node.store.scrub?.filesAside(id) ?? 0) > 0)
+    if (damaged !== undefined) {
+      throw new OperationError(`${damaged.keyspace}.${damaged.name} has SSTables that cannot be read: the backup would lack their rows`)
+    }
+    if (stored.length > 0) await storageOf(node).snapshot(tag, stored.map(({ id }) => ({ id, createStatement: null })), { isFlushed: true })
+    const tables = storageOf(node).listSnapshots().filter(({ name }) => name === tag)
+    const members = [...nodes.values()].map(({ hostId }) => hostId)
+    const part = { hostId: node.identity.hostId, members, schema, roles, tables }
+    return (ring === null ? part : { ...part, ring: unchanged(ring, node) }) satisfies NodeBackup
+  },
+  backuprelease: (node, parameters) => {
+    checkHeld(node, parameters)
+    release(node)
+  },
+  backupread: async (node, parameters) => {
+    const tag = parameters.get("tag") ?? ""
+    const at = wholeNumber(parameters, "at", 0, Number.MAX_SAFE_INTEGER)
+    const folder = storageOf(node).snapshotFolder(tag, wholeNumber(parameters, "table"))
+    const file = node.ports.disk.readFile(sstablePath(folder, wholeNumber(parameters, "number")))
+    const piece = Buffer.allocUnsafe(PIECE_BYTES)
+    const reading = new Promise<number>((resolve, reject) => file.read(piece, at, (error, count) => (error === null ? resolve(count) : reject(error))))
+    return { base64: piece.toString("base64", 0, await reading.finally(() => file.close())) }
+  },
+})
+
+function unchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
+  if (canonicalJson(ring) === canonicalJson(backupRing(metadata.current()))) return ring
+  throw new OperationError("Ownership changed during the snapshot: try again")
+}
+
+/**
+ * While ranges move a node has rows that it does not own, and that their owners may have deleted. With nodes down the
+ * move may never end, so a partial backup records what each node owns instead.
+ */
+function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): void {
+  if (parameters.has("partial")) return
+  if (metadata.current().move !== null) throw new OperationError("Data is moving between nodes: take the backup when that is done")
+}
+
+function checkHeld(node: NodeParts, parameters: URLSearchParams): void {
+  if (HOLDS.get(node)?.tag === parameters.get("tag")) return
+  throw new OperationError(`Clients are not held for longer than ${LONGEST_HOLD_MS} ms: take the backup when no long request runs`)
+}
+
+function release(node: NodeParts): void {
+  const hold = HOLDS.get(node)
+  if (hold !== undefined) node.ports.clock.cancel(hold.timer)
+  HOLDS.delete(node)
+  node.protocol.hold(false)
+}

@@ -1,0 +1,110 @@
+// Who is in the cluster and who owns what: nodetool ring, describering, describecluster, getendpoints, gossipinfo, failuredetector.
+import { valueOfText } from "../../cql/values/text-values.ts"
+import { InvalidRequestError } from "../../cql/errors.ts"
+import { serializePartitionKey } from "../../data/partition-key.ts"
+import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
+import { int64Text } from "../../data/timestamp.ts"
+import { tokenOf } from "../../data/token.ts"
+import type { NodeDescriptor } from "../../data/topology.ts"
+import { UsageError } from "./member-operations.ts"
+import { PARTITIONER, type SystemSource } from "../system-tables/system-source.ts"
+import { type AnswerReport, type ReportParts } from "./report-parts.ts"
+
+const SNITCH = "org.apache.cassandra.locator.SimpleSnitch"
+
+export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
+  describering: ({ system }, parameters) => {
+    const snapshot = system.snapshot()
+    const keyspace = keyspaceOf(system, parameters)
+    const ranges = snapshot.ranges(keyspace.name).map(({ startHigh, startLow, endHigh, endLow, placement }) => ({
+      startToken: int64Text(startHigh, startLow), endToken: int64Text(endHigh, endLow),
+      endpoints: placement.read.flatMap((number) => {
+        const node = snapshot.nodes.get(number)
+        return node === undefined ? [] : [{ address: node.listenAddress, nativeAddress: node.nativeAddress, dataCenter: node.dataCenter, rack: node.rack }]
+      }),
+    }))
+    return { schemaVersion: snapshot.schema.version, ranges }
+  },
+  describecluster: ({ system }) => {
+    const snapshot = system.snapshot()
+    const nodes = [...snapshot.nodes.values()]
+    const isAlive = (node: NodeDescriptor): boolean => node.node === system.self || system.liveness.isAlive(node.node)
+    const down = nodes.filter((node) => !isAlive(node))
+    return {
+      name: snapshot.clusterName, snitch: SNITCH, partitioner: PARTITIONER, epoch: snapshot.epoch,
+      // All follow one log: who is up has this version, or will in a moment.
+      schemaVersions: [{ version: snapshot.schema.version, addresses: nodes.filter(isAlive).map(addressOf) }],
+      live: nodes.length - down.length, joining: countOf(nodes, "joining"), leaving: countOf(nodes, "leaving"), unreachable: down.map(addressOf),
+      dataCenters: [...new Set(nodes.map(({ dataCenter }) => dataCenter))].sort().map((name) => ({
+        name, nodes: nodes.filter(({ dataCenter }) => dataCenter === name).length, down: down.filter(({ dataCenter }) => dataCenter === name).length,
+      })),
+      releaseVersions: [{ version: system.releaseVersion, addresses: nodes.map((node) => `${node.listenAddress}:${node.listenPort}`) }],
+      keyspaces: [...snapshot.schema.keyspaces.values()].filter(({ virtual }) => !virtual).map(({ name, replication }) => ({ name, replication })),
+    }
+  },
+  getendpoints: (parts, parameters) => {
+    const { table, token } = placeOf(parts, parameters)
+    const snapshot = parts.system.snapshot()
+    const isLocal = snapshot.replication(table.keyspace).kind === "local"
+    const replicas = isLocal ? [parts.system.self] : snapshot.placement(table.keyspace, token.high, token.low).read
+    const endpoints = replicas.flatMap((number) => snapshot.nodes.get(number)?.listenAddress ?? [])
+    return { token: int64Text(token.high, token.low), endpoints }
+  },
+  getsstables: (parts, parameters) => {
+    const { table, token } = placeOf(parts, parameters)
+    return { sstables: parts.storage.sstablesWith(table.id, token) }
+  },
+  gossipinfo: ({ system }) => {
+    const snapshot = system.snapshot()
+    return {
+      nodes: [...snapshot.nodes.values()].map((node) => ({
+        address: node.listenAddress, port: node.listenPort, isAlive: node.node === system.self || system.liveness.isAlive(node.node),
+        status: node.state.toUpperCase(), generation: node.node === system.self ? system.generation : null, schema: snapshot.schema.version, dataCenter: node.dataCenter,
+        rack: node.rack, releaseVersion: system.releaseVersion, nativeAddress: node.nativeAddress, nativePort: node.nativePort, hostId: node.hostId,
+      })),
+    }
+  },
+  failuredetector: ({ system, phi }) => {
+    const others = [...system.snapshot().nodes.values()].filter(({ node }) => node !== system.self)
+    // Nobody was ever heard of: JSON has no infinity.
+    return { nodes: others.map((node) => ({ address: node.listenAddress, port: node.listenPort, phi: Number.isFinite(phi(node.node)) ? phi(node.node) : null })) }
+  },
+}
+
+/** Every token of the ring in its order, with the node that has it. */
+export function ringTokens(system: SystemSource): readonly { readonly hostId: string; readonly token: string }[] {
+  const tokens = [...system.snapshot().nodes.values()].flatMap((node) => node.tokens.map((token) => ({ hostId: node.hostId, token })))
+  return tokens.sort((a, b) => (BigInt(a.token) < BigInt(b.token) ? -1 : 1))
+}
+
+function addressOf({ listenAddress }: NodeDescriptor): string {
+  return listenAddress
+}
+function countOf(nodes: readonly NodeDescriptor[], state: NodeDescriptor["state"]): number {
+  return nodes.filter((node) => node.state === state).length
+}
+
+function keyspaceOf(system: SystemSource, parameters: URLSearchParams): KeyspaceSchema {
+  const name = parameters.get("keyspace") ?? ""
+  const keyspace = system.snapshot().schema.keyspaces.get(name)
+  if (keyspace === undefined || keyspace.virtual) throw new UsageError(`The keyspace ${name}, does not exist`)
+  return keyspace
+}
+
+/** The table and the token of the key that the parameters name. A key of several columns has colons between their values. */
+function placeOf({ system, clock }: ReportParts, parameters: URLSearchParams): { readonly table: TableSchema; readonly token: ReturnType<typeof tokenOf> } {
+  const keyspace = parameters.get("keyspace") ?? ""
+  const name = parameters.get("table") ?? ""
+  const table = system.snapshot().schema.keyspaces.get(keyspace)?.tables.get(name)
+  if (table === undefined || table.kind === "virtual") throw new UsageError(`Unknown table '${name}' in keyspace '${keyspace}'`)
+  const text = parameters.get("key") ?? ""
+  const columns = table.partitionKey
+  const values = columns.length === 1 ? [text] : text.split(":")
+  if (values.length !== columns.length) throw new UsageError(`The key of ${keyspace}.${name} has ${columns.length} columns: expected ${columns.map((column) => column.name).join(":")}`)
+  try {
+    return { table, token: tokenOf(serializePartitionKey(columns.map(({ type }, index) => valueOfText(type, values[index] as string, () => clock.nowMicros())))) }
+  } catch (error) {
+    if (error instanceof InvalidRequestError) throw new UsageError(error.message)
+    throw error
+  }
+}

@@ -1,0 +1,21 @@
+// All controls by their verbs. Loaded when the first one is asked for.
+import type { Answer } from "./operations.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { BACKUP_CONTROLS } from "./backup-controls.ts"
+import { COMPACTION_CONTROLS } from "./compaction-controls.ts"
+import type { Controls } from "./control.ts"
+import { DIAGNOSTIC_CONTROLS } from "./diagnostic-controls.ts"
+import { RECOVERY_CONTROLS } from "./recovery-controls.ts"
+import { REPLICATION_CONTROLS } from "./replication-controls.ts"
+import { RESTORE_CONTROLS } from "./restore-controls.ts"
+import { SECURITY_CONTROLS } from "./security-controls.ts"
+
+export const CONTROLS: Controls = {
+  ...BACKUP_CONTROLS, ...COMPACTION_CONTROLS, ...DIAGNOSTIC_CONTROLS, ...REPLICATION_CONTROLS, ...RESTORE_CONTROLS, ...SECURITY_CONTROLS,
+  ...RECOVERY_CONTROLS,
+}
+
+/** Null: there is no such control. */
+export async function runControl(node: NodeParts, verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null> {
+  return Object.hasOwn(CONTROLS, verb) ? ((await CONTROLS[verb]?.(node, parameters, body)) ?? {}) : null
+}

@@ -1,0 +1,120 @@
+// Gets the metadata log going again after a majority of its voters is lost for good.
+//
+// 1. The operator names the lost nodes. They must be down, and hold so many votes that the others can elect no leader.
+// 2. This node waits until it has the newest metadata that any survivor has applied.
+// 3. It makes itself the leader and only voter. The entry counts as a recovery (metadata/history.ts), so that old
+//    voters which meet each other again yield to the survivors. The leader then gives votes to other survivors.
+// 4. The lost nodes are marked as lost, and so are refused if they return. They are removed or replaced as usual.
+//
+// If the command is interrupted after step 3, running it again completes step 4.
+import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
+import type { NodeDescriptor } from "../../data/topology.ts"
+import { OperationError, UsageError } from "./member-operations.ts"
+import { endpointOf } from "../members/peer-judge.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { type KeyspaceLoss, possibleLosses } from "./possible-losses.ts"
+
+const WAIT_MS = 10_000
+const LOOK_EVERY_MS = 50
+
+export interface RecoveryRequest {
+  /** Addresses, with or without a port, or host ids. */
+  readonly lost: readonly string[]
+  /** Checks and reports, and changes nothing. */
+  readonly isDryRun: boolean
+}
+
+export interface RecoveryReport {
+  readonly isDryRun: boolean
+  /** Changes of schema, roles and topology after it may be lost. */
+  readonly epoch: number
+  readonly lost: readonly string[]
+  readonly survivors: readonly string[]
+  /** Members that are down and were not named. */
+  readonly down: readonly string[]
+  readonly keyspaces: readonly KeyspaceLoss[]
+}
+
+/** Throws UsageError or OperationError. */
+export async function forceRecovery(parts: NodeParts, request: RecoveryRequest): Promise<RecoveryReport> {
+  const { metadata, heartbeats, log } = parts
+  const lost = [...new Set(request.lost.map((name) => memberNamed(parts, name)))]
+  if (lost.length === 0) throw new UsageError("Name the nodes that are lost for good")
+  await until(parts, () => hasNewestMetadata(parts), "This node could not fetch the newest metadata of the survivors")
+  // A leader takes a moment to notice that it has lost its majority.
+  const isSettled = (): boolean => metadata.leader === 0 || isMajorityUp(parts)
+  await until(parts, isSettled, "The leader of the metadata log still reaches a majority of the voters")
+  const numbers = new Set(lost.map(({ node }) => node))
+  const isForced = needsForce(parts, numbers)
+  const snapshot = metadata.current()
+  const others = [...snapshot.nodes.values()].filter(({ node }) => !numbers.has(node))
+  const report: RecoveryReport = {
+    isDryRun: request.isDryRun, epoch: snapshot.epoch, lost: lost.map(endpointOf),
+    survivors: others.filter(({ node }) => heartbeats.isAlive(node)).map(endpointOf),
+    down: others.filter(({ node }) => !heartbeats.isAlive(node)).map(endpointOf),
+    keyspaces: possibleLosses(snapshot, numbers),
+  }
+  if (request.isDryRun) return report
+  if (isForced) {
+    log.warn(`Forced recovery of the metadata log at epoch ${snapshot.epoch}, without ${report.lost.join(", ")}`)
+    metadata.forceLeadership([...numbers])
+    await until(parts, () => metadata.isLeader, "This node could not write its metadata log")
+  }
+  try {
+    for (const node of numbers) {
+      const member = metadata.current().nodes.get(node)
+      if (member !== undefined && member.lost === undefined) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+    }
+  } catch (error) {
+    if (!(error instanceof MetadataUnavailableError)) throw error
+    throw new OperationError(`Not all lost nodes are fenced yet: run the command again. ${error.message}`)
+  }
+  return report
+}
+
+function memberNamed({ metadata }: NodeParts, name: string): NodeDescriptor {
+  const [found, other] = metadata.state().nodes.filter((node) => [node.hostId, node.listenAddress, endpointOf(node)].includes(name))
+  if (found === undefined || other !== undefined) throw new UsageError(`"${name}" is not the address or host id of one node`)
+  return found
+}
+
+function hasNewestMetadata({ metadata, heartbeats }: NodeParts): boolean {
+  const { epoch, nodes } = metadata.current()
+  return [...nodes.keys()].every((node) => !heartbeats.isAlive(node) || metadata.appliedEpoch(node) <= epoch)
+}
+
+function isMajorityUp({ metadata: { voters }, heartbeats }: NodeParts): boolean {
+  return voters.filter((node) => heartbeats.isAlive(node)).length * 2 > voters.length
+}
+
+/** False: an earlier run has recovered the log already. Throws OperationError if a recovery is not justified. */
+function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
+  const { metadata, heartbeats, admission } = parts
+  const { voters } = metadata
+  const { nodes } = metadata.state()
+  if (admission.refusal !== null) throw new OperationError(`The cluster refuses this node. ${admission.refusal.reason}`)
+  const alive = nodes.find(({ node }) => lost.has(node) && heartbeats.isAlive(node))
+  if (alive !== undefined) throw new OperationError(`${endpointOf(alive)} is up, and cannot be given up as lost`)
+  if (isMajorityUp(parts)) {
+    const { forcedWithout = [] } = metadata.history()
+    if ([...lost].every((node) => forcedWithout.includes(node))) return false
+    throw new OperationError("A majority of the voters is up: use nodetool removenode, or start a node with --replace")
+  }
+  const isGone = (node: number): boolean => lost.has(node) || !nodes.some((one) => one.node === node && one.lost === undefined)
+  if (voters.filter(isGone).length * 2 < voters.length) {
+    const missing = nodes.filter(({ node }) => voters.includes(node) && !isGone(node) && !heartbeats.isAlive(node))
+    throw new OperationError(`The other voters can form a majority. Start them, or name them too: ${missing.map(endpointOf).join(", ")}`)
+  }
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations, lost)
+  if (outdated !== null) throw new OperationError(outdatedMessage(outdated, "A forced recovery"))
+  return true
+}
+
+async function until({ ports: { clock } }: NodeParts, isDone: () => boolean, failure: string): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + WAIT_MS
+  while (!isDone()) {
+    if (clock.monotonicMs() >= deadlineMs) throw new OperationError(failure)
+    await clock.sleep(LOOK_EVERY_MS)
+  }
+}

@@ -1,0 +1,43 @@
+// What an operator's requests get of a node that is wired.
+import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
+import type { StoreOperations } from "../../storage/store-operations.ts"
+import { OperationError } from "./member-operations.ts"
+import type { OperationParts } from "./operations.ts"
+import type { NodeControls } from "./report-parts.ts"
+import { closeBinary, drainNode, modeOf, openBinary } from "../wiring/start-node.ts"
+import { type NodeParts, loadBytes } from "../wiring/wire-node.ts"
+
+/** REQUIRES: the node has a store with files, not one of the simulator's. */
+export function operationParts(parts: NodeParts): OperationParts {
+  const { ports: { clock }, self, identity: { hostId }, metadata, heartbeats, store, coordinator, system } = parts
+  return {
+    members: {
+      self, hostId, metadata, clock, isAlive: (node) => heartbeats.isAlive(node), loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
+      newTokens: () => allocateTokens(metadata.current().nodes.values(), parts.config.tokensPerNode, parts.ports.random),
+      voters: () => metadata.voters, mover: parts.mover, clockSkew: parts.clockSkew, drain: () => drainNode(parts), mode: () => modeOf(parts),
+    },
+    schema: () => metadata.current().schema, storage: store.operations as StoreOperations, nowMicros: () => clock.nowMicros(),
+    beginImport: () => coordinator.beginImport(), repairs: parts.repairCommands, viewJobs: parts.viewJobs,
+    system, clock, controls: controlsOf(parts), unexpectedExceptions: () => parts.bugs.count, phi: (node) => heartbeats.phi(node),
+  }
+}
+
+function controlsOf(parts: NodeParts): NodeControls {
+  return {
+    timeouts: parts.timeouts,
+    isBinaryOpen: () => parts.isBinaryOpen,
+    isGossipActive: () => parts.heartbeats.isBeating,
+    openBinary: async () => {
+      // Else a node that drains, or whose disk has failed, would take clients again.
+      if (!parts.isReady) throw new OperationError("The node does not serve clients: it starts, stops, or its disk has failed")
+      await openBinary(parts)
+    },
+    closeBinary: () => closeBinary(parts),
+    get traceProbability() {
+      return parts.executor.traceProbability
+    },
+    set traceProbability(probability: number) {
+      parts.executor.traceProbability = probability
+    },
+  }
+}

@@ -1,0 +1,9 @@
+// The last resort after a majority of the voters is lost.
+import { forceRecovery } from "./force-recovery.ts"
+import type { Controls } from "./control.ts"
+
+export const RECOVERY_CONTROLS: Controls = {
+  forcerecovery: async (node, parameters) => ({
+    ...(await forceRecovery(node, { lost: parameters.getAll("lost"), isDryRun: parameters.has("dry-run") })),
+  }),
+}

@@ -1,0 +1,45 @@
+// Heartbeats, hints, the batch log, and catching up with the cluster.
+import type { NodeDescriptor } from "../../data/topology.ts"
+import { OperationError } from "./member-operations.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { type Controls, wholeNumber } from "./control.ts"
+
+export const REPLICATION_CONTROLS: Controls = {
+  disablegossip: ({ heartbeats }) => void (heartbeats.isSilent = true),
+  enablegossip: ({ heartbeats }) => void (heartbeats.isSilent = false),
+  statusgossip: ({ heartbeats }) => ({ isRunning: heartbeats.isBeating }),
+  disablehandoff: ({ hints }) => void (hints.isEnabled = false),
+  enablehandoff: ({ hints }) => void (hints.isEnabled = true),
+  pausehandoff: ({ hints }) => void (hints.isPaused = true),
+  resumehandoff: ({ hints }) => void (hints.isPaused = false),
+  statushandoff: ({ hints }) => ({ isRunning: hints.isEnabled, isPaused: hints.isPaused }),
+  truncatehints: (node, parameters) => {
+    const endpoint = parameters.get("endpoint")
+    return node.hints.truncate(endpoint === null ? null : memberAt(node, endpoint).node)
+  },
+  listpendinghints: ({ hints, metadata, heartbeats }) => ({
+    hints: hints.pendingFiles().flatMap(({ node, files, oldestMicros, newestMicros }) => {
+      const peer = metadata.current().nodes.get(node)
+      if (peer === undefined) return []
+      const [oldest, newest] = [oldestMicros, newestMicros].map((micros) => new Date(micros / 1000).toISOString())
+      const { hostId, listenAddress, listenPort, rack, dataCenter } = peer
+      return [{ hostId, address: `${listenAddress}:${listenPort}`, rack, dataCenter, status: heartbeats.isAlive(node) ? "UP" : "DOWN", files, newest, oldest }]
+    }),
+  }),
+  replaybatchlog: ({ coordinator }) => coordinator.batchReplay.replay(),
+  getbatchlogreplaythrottle: ({ coordinator }) => ({ kibibytesPerSecond: coordinator.batchReplay.bytesPerSecond / 1024 }),
+  setbatchlogreplaythrottle: ({ coordinator }, parameters) => {
+    coordinator.batchReplay.bytesPerSecond = wholeNumber(parameters, "value") * 1024
+  },
+  reloadlocalschema: async ({ metadata }) => {
+    if (!(await metadata.reachedNewest())) throw new OperationError("No majority could be asked for the newest schema")
+    return { schemaVersion: metadata.current().schema.version }
+  },
+}
+
+function memberAt({ metadata }: NodeParts, name: string): NodeDescriptor {
+  const [found, other] = [...metadata.current().nodes.values()]
+    .filter(({ hostId, listenAddress, listenPort }) => [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name))
+  if (found === undefined || other !== undefined) throw new OperationError(`"${name}" is not the address or host id of one node`)
+  return found
+}

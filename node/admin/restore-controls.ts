@@ -1,0 +1,150 @@
+// A node's steps of a restore (backup/restore-backup.ts). Tables keep their ids, which rows and views refer to.
+import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
+import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
+import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import { checkLongClusterings } from "../../coordinator/views/entries/key-limits.ts"
+import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
+import { withoutLongKeys } from "../../cql/schema/upgraded-tables.ts"
+import { withAllViewsCurrent } from "../../cql/schema/view-copies.ts"
+import { canonicalJson } from "../../data/canonical-json.ts"
+import { decodeMutations } from "../../data/decode-mutation.ts"
+import { firstTable } from "../../data/mutation-updates.ts"
+import { rolesPatch } from "../../data/roles.ts"
+import { FIRST_USER_TABLE, type KeyspaceDescriptor, type SchemaDescriptor, type TableDescriptor } from "../../data/schema.ts"
+import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
+import type { BackupManifest } from "./backup-manifest.ts"
+import { OperationError } from "./member-operations.ts"
+import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import { type Controls, wholeNumber, withAllData } from "./control.ts"
+
+/** While rows arrive no tombstone may be purged: what it deletes may come later, from another file. */
+const LOADING_GRACE_SECONDS = 1_000_000_000
+const APPLY_TIMEOUT_MS = 30_000
+const WRITE_ATTEMPTS = 5
+const RETRY_MS = 500
+
+type Definitions = Pick<BackupManifest, "schema" | "roles">
+
+export const RESTORE_CONTROLS: Controls = withAllData({
+  // Older releases lack it, which tells the command that they would not check the rules of views.
+  restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL }),
+  restoretables: async (node, parameters, body) => {
+    const { now, schema, isBegun } = await planOf(node, parameters, body)
+    if (isBegun) return
+    if (now.schemaDescriptor.nextTableId !== FIRST_USER_TABLE || now.schemaDescriptor.keyspaces.some(isUsers)) {
+      throw new OperationError("A backup is restored into a new cluster: this one has keyspaces, or has had tables")
+    }
+    await change(node, { kind: "schema", expected: now.schemaEpoch, schema: forLoading(schema) })
+  },
+  restorerows: async (node, _, body) => {
+    const { schema } = node.metadata.current()
+    if (decodeMutations(body).some(({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS)) {
+      throw new OperationError("These rows are of a table that is not being restored")
+    }
+    const mutations: Buffer[] = []
+    for (let at = 0; at < body.length; at += body.readUInt32BE(at)) {
+      mutations.push(body.subarray(at, at + body.readUInt32BE(at)))
+    }
+    try {
+      checkLongClusterings(body, mutations.length, node.metadata)
+    } catch (error) {
+      throw error instanceof RequestError ? new OperationError(error.message) : error
+    }
+    await Promise.all(mutations.map((each) => write(node, schema.tableById(firstTable(each))?.keyspace ?? "", each)))
+  },
+  restorerest: async (node, parameters, body) => {
+    const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
+    if (!isBegun) throw new OperationError("The schema was changed during the restore")
+    // Roles first: once the schema is whole, a restore is not run again.
+    if (roles.roles.length > 0) await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
+    await change(node, { kind: "schema", expected: now.schemaEpoch, schema: builtAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)) })
+  },
+})
+
+/** The backup's definitions as this cluster is to have them; `isBegun`: it has the tables, and waits for rows. */
+async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body: Buffer): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
+  await metadata.reachedNewest()
+  const now = metadata.current()
+  const given = JSON.parse(body.toString()) as Definitions
+  checkTableIds(given.schema)
+  const factor = parameters.has("replication-factor") ? wholeNumber(parameters, "replication-factor", 1) : null
+  const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUsers(keyspace))
+  const users = withViewRules(given.schema, metadata).keyspaces.filter(isUsers)
+  const schema = { ...given.schema, keyspaces: [...own, ...users.map((keyspace) => placed(keyspace, now, factor))] }
+  return { now, schema, roles: given.roles, isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)) }
+}
+
+/** Views are built from their tables, so they follow the current rules at once, unless a node is too old for that. */
+function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
+  const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
+  if (outdated === null) return withAllViewsCurrent(schema)
+  const keeping = schema.keyspaces.flatMap(({ tables }) => tables).find((each) => each.keepsVectors && !each.view)
+  if (keeping !== undefined) {
+    throw new OperationError(outdatedMessage(outdated, `Restoring table ${keeping.keyspace}.${keeping.name}`))
+  }
+  const newer = viewWithNewRules(schema)
+  if (newer === null) return withoutLongKeys(schema)
+  throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer}`))
+}
+
+/** Ids name the folders of tables and indexes on every node. */
+function checkTableIds({ keyspaces }: SchemaDescriptor): void {
+  const tables = keyspaces.flatMap((keyspace) => keyspace.tables)
+  for (const { id, name } of [...tables, ...tables.flatMap(({ indexes = [] }) => indexes)]) {
+    if (!Number.isSafeInteger(id) || id < 0) throw new OperationError(`Invalid id '${id}' of ${name} in the backup`)
+  }
+}
+
+function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
+  const { class: strategy = "", ...before } = keyspace.replication
+  const room = new Map(strategy.endsWith("SimpleStrategy")
+    ? [["replication_factor", now.nodes.size]]
+    : [...clusterShape(now).dataCenters].map(([name, { nodes }]) => [name, nodes]))
+  const factors = factor === null ? before : Object.fromEntries([...room.keys()].map((name) => [name, String(factor)]))
+  for (const [name, wanted] of Object.entries(factors)) {
+    const nodes = room.get(name) ?? 0
+    if (Number(wanted) <= nodes) continue
+    throw new OperationError(`Keyspace ${keyspace.name} has ${name}: ${wanted}, and there are ${nodes} nodes for that: choose a --replication-factor`)
+  }
+  return { ...keyspace, replication: { class: strategy, ...factors } }
+}
+
+/** Without views, which are built afterwards, and without capture: restored rows are no changes. */
+function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
+  const keyspaces = schema.keyspaces.map((keyspace) => ({
+    ...keyspace,
+    tables: keyspace.tables.filter(({ view }) => view === null)
+      .map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false } })),
+  }))
+  return { ...schema, keyspaces }
+}
+
+/** A view that is refreshed now and then shows its table as of a time, which is that of its new build. */
+function builtAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
+  const dated = (table: TableDescriptor): TableDescriptor =>
+    table.view === null || isImmediate(table) ? table : { ...table, view: { ...table.view, maintenance: { ...maintenanceOf(table), sinceSeconds } } }
+  return { ...schema, keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(dated) })) }
+}
+
+function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
+  return canonicalJson([nextTableId, keyspaces.map((each) => ({ ...each, tables: each.tables.map((table) => ({ ...table, epoch: 0, truncationEpoch: 0 })) }))])
+}
+
+function isUsers({ name }: KeyspaceDescriptor): boolean {
+  return !systemKeyspaces().some((system) => system.name === name)
+}
+
+async function change({ metadata, ports: { clock } }: NodeParts, what: Change): Promise<void> {
+  await metadata.waitForAll(await metadata.propose(what), clock.monotonicMs() + APPLY_TIMEOUT_MS)
+}
+
+async function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const error = await new Promise<RequestError | null>((done) => coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done }))
+    if (error === null) return
+    if (attempt === WRITE_ATTEMPTS) throw new OperationError(`${error.message}. Run the restore again when all nodes are up`)
+    await clock.sleep(RETRY_MS * attempt)
+  }
+}

@@ -1,0 +1,72 @@
+// The audit log of this node, and the CIDR groups of the cluster.
+import { MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
+import { type AuditCategory, chosenCategories } from "../../coordinator/statements/audit.ts"
+import { type CidrGroup, canonicalCidr, groupsOfAddress } from "../../data/cidr.ts"
+import { rolesPatch } from "../../data/roles.ts"
+import { parseInet } from "../../data/types/inet.ts"
+import { OperationError, UsageError } from "./member-operations.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
+import type { Controls } from "./control.ts"
+
+const APPLY_TIMEOUT_MS = 10_000
+
+export const SECURITY_CONTROLS: Controls = {
+  enableauditlog: (node, parameters) => {
+    try {
+      audit(node, chosenCategories(parameters.get("includedCategories") ?? "", parameters.get("excludedCategories") ?? ""))
+    } catch (error) {
+      throw new UsageError((error as Error).message)
+    }
+  },
+  disableauditlog: (node) => audit(node, []),
+  getauditlog: ({ ports }) => ({ categories: ports.audit?.categories ?? [] }),
+  listcidrgroups: (node, parameters) => ({ groups: parameters.has("group") ? [existingGroup(node, parameters)] : groupsOf(node) }),
+  updatecidrgroup: (node, parameters) => {
+    const name = parameters.get("group") ?? ""
+    const cidrs = parameters.getAll("cidr").map((text) => {
+      const cidr = canonicalCidr(text)
+      if (cidr === null) throw new UsageError(`${text} is not a valid CIDR String`)
+      return cidr
+    })
+    if (name === "" || cidrs.length === 0) throw new UsageError("updatecidrgroup takes a name and at least one CIDR")
+    return replaceGroup(node, name, [{ name, cidrs: [...new Set(cidrs)] }])
+  },
+  dropcidrgroup: (node, parameters) => replaceGroup(node, existingGroup(node, parameters).name, []),
+  getcidrgroupsofip: (node, parameters) => {
+    const address = parameters.get("ip") ?? ""
+    if (parseInet(address) === null) throw new UsageError(`'${address}' is not an IP string literal.`)
+    return { groups: groupsOfAddress(groupsOf(node), address) }
+  },
+}
+
+function audit({ ports: { audit: log }, executor }: NodeParts, categories: readonly AuditCategory[]): void {
+  if (log === undefined) return
+  // Whoever has moved the file away gets a new one.
+  log.close()
+  log.categories = categories
+  executor.audit = categories.length === 0 ? null : log.record
+}
+
+function groupsOf({ metadata }: NodeParts): readonly CidrGroup[] {
+  return metadata.current().roles.cidrGroups ?? []
+}
+
+function existingGroup(node: NodeParts, parameters: URLSearchParams): CidrGroup {
+  const found = groupsOf(node).find(({ name }) => name === parameters.get("group"))
+  if (found === undefined) throw new OperationError(`CIDR group '${parameters.get("group")}' doesn't exist`)
+  return found
+}
+
+/** Roles keep the name of a group that is dropped: they lose its addresses, and do not gain all others. */
+async function replaceGroup(node: NodeParts, name: string, by: readonly CidrGroup[]): Promise<void> {
+  const { metadata, ports: { clock } } = node
+  await metadata.reachedNewest()
+  const { roles, rolesEpoch } = metadata.current()
+  const cidrGroups = [...groupsOf(node).filter((group) => group.name !== name), ...by]
+  try {
+    const epoch = await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, { ...roles, cidrGroups }) })
+    await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
+  } catch (error) {
+    throw error instanceof StaleSchemaError || error instanceof MetadataUnavailableError ? new OperationError(`Try again: ${error.message}`) : error
+  }
+}

@@ -1,0 +1,110 @@
+// What this node's tables hold and how long they take: nodetool tablestats, tablehistograms, and proxyhistograms over all of them.
+import { type LatencyHistogram, type Spread, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
+import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
+import type { TableFigures } from "../../coordinator/requests/timed-store.ts"
+import { maxOf } from "../../data/arrays.ts"
+import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
+import { UsageError } from "./member-operations.ts"
+import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
+import { storedTablesOf } from "../system-tables/figures-rows.ts"
+import { type AnswerReport, type Report, type ReportParts } from "./report-parts.ts"
+
+const NOTHING = { reads: [], writes: [], sstables: [], rows: [], tombstones: [] }
+
+export const TABLE_REPORTS: Readonly<Record<string, AnswerReport>> = {
+  tablestats: (parts, parameters) => {
+    const keyspaces = chosen(parts.system, parameters.getAll("name"), parameters.has("ignore"))
+    return {
+      tables: [...parts.system.snapshot().schema.keyspaces.values()].reduce((sum, keyspace) => sum + storedTablesOf([keyspace]).length, 0),
+      keyspaces: keyspaces.map(({ keyspace, tables }) => keyspaceStats(parts, keyspace, tables)),
+    }
+  },
+  tablehistograms: (parts, parameters) => {
+    const names = parameters.getAll("name")
+    const tables = chosen(parts.system, names, false).flatMap((each) => each.tables)
+    return { tables: tables.map((table) => tableHistograms(parts, table)) }
+  },
+  proxyhistograms: ({ system }) => {
+    const { activity } = system
+    const tables = storedTablesOf([...system.snapshot().schema.keyspaces.values()])
+    const of = (operation: Operation): Spread => spreadOf(tables.flatMap(({ id }) => activity?.requests().of(id)?.[operation] ?? []))
+    const conditional = activity === null ? [] : [activity.requests().conditional]
+    return { readMicros: of(OPERATION.read), writeMicros: of(OPERATION.write), rangeMicros: of(OPERATION.scan), casWriteMicros: spreadOf(conditional) }
+  },
+}
+
+interface Chosen {
+  readonly keyspace: KeyspaceSchema
+  readonly tables: readonly TableSchema[]
+}
+
+/** `names`: of keyspaces and of tables as keyspace.table; none: all. */
+function chosen(system: SystemSource, names: readonly string[], isInverted: boolean): Chosen[] {
+  const keyspaces = [...system.snapshot().schema.keyspaces.values()].filter(({ virtual }) => !virtual)
+  for (const name of names) {
+    const [keyspace = "", table] = name.split(".")
+    const found = keyspaces.find((each) => each.name === keyspace)
+    if (found === undefined) throw new UsageError(`Unknown keyspace: ${keyspace}`)
+    if (table !== undefined && found.tables.get(table) === undefined) throw new UsageError(`Unknown tables: [${table}] in keyspace: ${keyspace}`)
+  }
+  const isNamed = ({ keyspace, name }: TableSchema): boolean => names.includes(keyspace) || names.includes(`${keyspace}.${name}`)
+  return keyspaces
+    .map((keyspace) => ({ keyspace, tables: storedTablesOf([keyspace]).filter((table) => names.length === 0 || isNamed(table) !== isInverted) }))
+    .filter(({ tables }) => tables.length > 0)
+}
+
+function keyspaceStats(parts: ReportParts, keyspace: KeyspaceSchema, tables: readonly TableSchema[]): Report {
+  const all = storedTablesOf([keyspace]).map((table) => histogramsOf(parts.system.activity, table))
+  const reads = all.flatMap((each) => each.reads)
+  const writes = all.flatMap((each) => each.writes)
+  return {
+    name: keyspace.name, reads: countOf(reads), readMeanMicros: spreadOf(reads).mean, writes: countOf(writes), writeMeanMicros: spreadOf(writes).mean,
+    tables: tables.map((table) => tableStats(parts, table)),
+  }
+}
+
+function tableStats({ system, storage }: ReportParts, table: TableSchema): Report {
+  const { memtableRows, memtableBytes } = system.stats(table.id)
+  const sstables = storage.sstableFigures(table.id)
+  const sum = (value: (sstable: (typeof sstables)[number]) => number): number => sstables.reduce((total, sstable) => total + value(sstable), 0)
+  const snapshots = storage.listSnapshots().filter((info) => info.table.id === table.id)
+  const { reads, writes, rows, tombstones } = histogramsOf(system.activity, table)
+  const plainBytes = sum((sstable) => sstable.plainBytes)
+  return {
+    name: table.name, kind: table.kind, sstables: sstables.length, liveBytes: sum(({ bytes }) => bytes), largestSSTableBytes: maxOf(sstables.map(({ bytes }) => bytes), 0),
+    snapshotBytes: snapshots.reduce((total, info) => total + storage.trueSize(info), 0),
+    // Of bytes on the disk to bytes in it; null: nothing is on the disk.
+    compressionRatio: plainBytes === 0 ? null : sum(({ bytes }) => bytes) / plainBytes,
+    // A partition may be in several SSTables: at most so many.
+    partitions: sum((sstable) => sstable.partitions) + system.stats(table.id).memtablePartitions, memtableRows, memtableBytes,
+    reads: countOf(reads), readMeanMicros: spreadOf(reads).mean, writes: countOf(writes), writeMeanMicros: spreadOf(writes).mean,
+    rowsPerRead: spreadOf(rows), tombstonesPerRead: spreadOf(tombstones), filterBytes: sum((sstable) => sstable.filterBytes),
+    filterResidentBytes: sum((sstable) => sstable.filterResidentBytes),
+    droppableTombstones: sum((sstable) => sstable.tombstones), pendingFlushes: system.stats(table.id).flushing,
+  }
+}
+
+function tableHistograms({ system }: ReportParts, table: TableSchema): Report {
+  const { reads, writes, sstables } = histogramsOf(system.activity, table)
+  return { keyspace: table.keyspace, table: table.name, readMicros: spreadOf(reads), writeMicros: spreadOf(writes), sstablesPerRead: spreadOf(sstables) }
+}
+
+interface TableHistograms {
+  readonly reads: readonly LatencyHistogram[]
+  readonly writes: readonly LatencyHistogram[]
+  readonly sstables: readonly LatencyHistogram[]
+  readonly rows: readonly LatencyHistogram[]
+  readonly tombstones: readonly LatencyHistogram[]
+}
+
+/** Cassandra counts scans among the reads of a table. */
+function histogramsOf(activity: NodeActivity | null, { id }: TableSchema): TableHistograms {
+  const figures: TableFigures | null = activity?.local.of(id) ?? null
+  if (figures === null) return NOTHING
+  const { latencies, rows, tombstones, sstables } = figures
+  return { reads: [latencies[OPERATION.read], latencies[OPERATION.scan]], writes: [latencies[OPERATION.write]], sstables: [sstables], rows: [rows], tombstones: [tombstones] }
+}
+
+function countOf(histograms: readonly LatencyHistogram[]): number {
+  return histograms.reduce((sum, { count }) => sum + count, 0)
+}

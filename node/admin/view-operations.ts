@@ -1,0 +1,61 @@
+// `belvedere view` on the node's side. A job may take hours: it is begun by one request, and others ask how it goes.
+import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
+import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
+import { RequestError, UnavailableError } from "../../cql/errors.ts"
+import type { Schema } from "../../data/schema.ts"
+import { OperationError } from "./member-operations.ts"
+
+/** So long a request for progress waits for the job's end. */
+const POLL_MS = 1000
+
+export interface ViewParts {
+  schema(): Schema
+  readonly viewJobs: ViewJobs
+}
+
+type Operation = (parts: ViewParts, parameters: URLSearchParams) => Promise<Readonly<Record<string, unknown>>>
+
+export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
+  viewverify: begin("verify"),
+  viewrepair: begin("repair"),
+  viewstatus: async ({ viewJobs }) => ({ rows: await viewJobs.viewStatuses() }),
+  viewjobs: async ({ viewJobs }) => ({ rows: await viewJobs.jobStatuses() }),
+  viewpause: steer((jobs, id) => jobs.control(id, { isPaused: true })),
+  viewresume: steer((jobs, id) => jobs.control(id, { isPaused: false })),
+  viewrate: steer((jobs, id, parameters) => jobs.control(id, { rowsPerSecond: rateOf(parameters) })),
+  viewcancel: steer((jobs, id) => jobs.cancel(id)),
+  // Parameters that are numbers name nodes: how many of their findings the asker has had.
+  viewprogress: async ({ viewJobs }, parameters) => {
+    const id = parameters.get("job") ?? ""
+    const known = Object.fromEntries([...parameters].filter(([name]) => name !== "job").map(([node, count]) => [node, Number(count) || 0]))
+    // In this order: findings that are asked for after the end are all that there are.
+    const job = await viewJobs.outcome(id, POLL_MS).catch(refuse)
+    return { job, ...(job.dry_run ? await viewJobs.findings(id, known) : { lines: [], known }) }
+  },
+}
+
+function begin(kind: "verify" | "repair"): Operation {
+  return async ({ schema, viewJobs }, parameters) => {
+    const given = parameters.get("view") ?? ""
+    const [, keyspace = "", name = ""] = /^(\w+)\.(\w+)$/.exec(given.replaceAll('"', "")) ?? []
+    const view = schema().table(keyspace, name)
+    if (view?.kind !== "view") throw new OperationError(`There is no materialized view '${given}': expected KEYSPACE.VIEW`)
+    const isDryRun = kind === "verify" || parameters.has("dry-run")
+    return { job: await viewJobs.begin(view, { kind, isDryRun, rowsPerSecond: rateOf(parameters) }).catch(refuse) }
+  }
+}
+
+function steer(action: (jobs: ViewJobs, id: string, parameters: URLSearchParams) => Promise<void>): Operation {
+  return ({ viewJobs }, parameters) => action(viewJobs, parameters.get("job") ?? "", parameters).then(() => ({}), refuse)
+}
+
+function rateOf(parameters: URLSearchParams): number {
+  const text = parameters.get("rate") ?? "0"
+  if (!/^\d{1,9}$/.test(text)) throw new OperationError(`Invalid rate '${text}': expected rows a second, or 0 for no limit`)
+  return Number(text)
+}
+
+function refuse(error: unknown): never {
+  if (error instanceof UnavailableError) throw new OperationError(`Every replica is needed, and only ${error.alive} of ${error.required} are up`)
+  throw error instanceof RequestError || error instanceof MetadataUnavailableError ? new OperationError(error.message) : error
+}

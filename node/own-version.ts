@@ -1,9 +1,0 @@
-// The version of Belvedere itself, as package.json has it; clients are told Cassandra's (NodeConfig.releaseVersion).
-import { existsSync, readFileSync } from "node:fs"
-import { join } from "node:path"
-
-export function ownVersion(): string {
-  // Two levels up where the package was built: dist/node.
-  const path = ["../package.json", "../../package.json"].map((name) => join(import.meta.dirname, name)).find((name) => existsSync(name))
-  return path === undefined ? "unknown" : (JSON.parse(readFileSync(path, "utf8")) as { version: string }).version
-}

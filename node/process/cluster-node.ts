@@ -1,0 +1,193 @@
+// One cluster node of this process: wire-node.ts on the machine's own clock, disk, sockets and threads, and its admin port.
+import type { Server } from "node:http"
+import { type LinkSecurity, OPEN_LINKS } from "../../runtime/real/cluster-secret.ts"
+import { RealByteListener, type TlsOptions } from "../../runtime/real/real-byte-listener.ts"
+import { RealClock } from "../../runtime/real/real-clock.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { RealJobs, moduleUrl } from "../../runtime/real/real-jobs.ts"
+import { RealRandom } from "../../runtime/real/real-random.ts"
+import { TlsFiles } from "../../runtime/real/tls-files.ts"
+import { WsNetwork } from "../../runtime/real/ws-network.ts"
+import { createUsearchGraph } from "../../runtime/real/usearch-graph.ts"
+import { openStore } from "../../storage/open-store.ts"
+import { backgroundThreads } from "../../storage/tables/store-options.ts"
+import { startAdminHttp } from "../admin/admin-http.ts"
+import { SupersededError } from "../members/self-replacement.ts"
+import { AuditLog } from "../security/audit-log.ts"
+import type { NodeConfig } from "../settings/config.ts"
+import type { EncryptionSettings } from "../settings/encryption-settings.ts"
+import { FaultSwitch } from "./fault-switch.ts"
+import type { Log } from "../support/log.ts"
+import { findKey, watchNode } from "../admin/node-watch.ts"
+import type { NodePorts } from "../ports.ts"
+import { EventLoopDelay } from "../metrics/event-loop-delay.ts"
+import { nodeMetrics } from "../metrics/node-metrics.ts"
+import { operationParts } from "../admin/operation-parts.ts"
+import { OPEN, type SecuritySettings } from "../settings/security-settings.ts"
+import { NODE_EVENTS, isLoopback, startNode, stopNode } from "../wiring/start-node.ts"
+import { type NodeParts, wireNode } from "../wiring/wire-node.ts"
+
+const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
+
+/** One life of the node, from its start to its stop. A node that replaces itself has two in one process. */
+interface Running {
+  readonly parts: NodeParts
+  readonly admin: Server
+  readonly delay: EventLoopDelay
+}
+
+export class ClusterNode {
+  #config: NodeConfig
+  readonly #log: Log
+  readonly #faults: FaultSwitch | null
+  #running: Running | null = null
+  #stopping: Promise<void> | null = null
+
+  private constructor(config: NodeConfig, log: Log) {
+    this.#config = config
+    this.#log = log
+    this.#faults = config.testing ? new FaultSwitch() : null
+    if (config.faults !== undefined) this.#faults?.set(config.faults)
+  }
+
+  /** Resolves once clients are served. Throws when the data directory, an address or the cluster does not fit. */
+  static async start(config: NodeConfig, log: Log): Promise<ClusterNode> {
+    const node = new ClusterNode(config, log)
+    await node.#run()
+    return node
+  }
+
+  /** Drains: answers what is in flight, then closes. Safe to call twice. */
+  stop(): Promise<void> {
+    return (this.#stopping ??= this.#end())
+  }
+
+  async #run(): Promise<void> {
+    const ports: NodePorts = { ...realPorts(this.#config, this.#faults, this.#log), restart: () => this.#restartLater() }
+    const parts = await wireNode(ports, this.#config, this.#log, NODE_EVENTS)
+    const delay = new EventLoopDelay(ports.clock)
+    this.#running = { parts, admin: await startAdmin(parts, this.#faults, delay), delay }
+    try {
+      await startNode(parts)
+    } catch (error) {
+      if (!(error instanceof SupersededError)) throw error
+      this.#log.warn(error.message)
+      await this.#restart()
+    }
+  }
+
+  async #restart(): Promise<void> {
+    // --on-stale-data was a decision about the directory that has just been set aside, not about the new one.
+    this.#config = { ...this.#config, onStaleData: undefined }
+    const admin = this.#running?.admin
+    await this.#end()
+    admin?.closeAllConnections()
+    if (this.#stopping === null) await this.#run()
+  }
+
+  #restartLater(): void {
+    this.#restart().catch((error: unknown) => {
+      this.#log.error(`Exception encountered during startup: ${(error as Error).message}`)
+      process.exit(1)
+    })
+  }
+
+  async #end(): Promise<void> {
+    const running = this.#running
+    if (running === null) return
+    this.#running = null
+    await stopNode(running.parts)
+    running.delay.stop()
+    running.admin.close()
+  }
+}
+
+function tlsFiles({ files }: EncryptionSettings, log: Log): TlsFiles {
+  return new TlsFiles(files, (line) => log.warn(line))
+}
+
+function clientTls({ clientEncryption: settings }: SecuritySettings, log: Log): TlsOptions | null {
+  return settings === null ? null : { files: tlsFiles(settings, log), isOptional: settings.isOptional, clientCertificates: settings.clientCertificates }
+}
+
+function linkSecurity({ serverEncryption: settings, clusterSecret: secret }: SecuritySettings, log: Log): LinkSecurity {
+  if (settings === null) return { ...OPEN_LINKS, secret }
+  return { secret, tls: tlsFiles(settings, log), verifiesEndpoint: settings.verifiesEndpoint, needsCertificates: settings.clientCertificates === "required" }
+}
+
+function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): NodePorts {
+  const { security = OPEN } = config
+  const clock = faults?.clock ?? new RealClock()
+  const job = (name: string): URL => moduleUrl(`../../storage/jobs/${name}.ts`, import.meta.url)
+  return {
+    clock, disk: faults?.disk ?? new RealDisk(), random: new RealRandom(), listener: new RealByteListener(clientTls(security, log)),
+    openStore: (parts) => openStore({ ...parts, createVectorGraph: createUsearchGraph }),
+    jobs: new RealJobs({
+      modules: {
+        flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify"), digest: moduleUrl("../../storage/read/digest-job.ts", import.meta.url),
+      },
+      workerCount: 1,
+      background: { kinds: ["compact", "verify", "digest"], workerCount: backgroundThreads(config.storage) },
+    }),
+    audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
+    passwordJobs: new RealJobs({ modules: { password: moduleUrl("../security/password-job.ts", import.meta.url) }, workerCount: 1 }),
+    openNetwork: async ({ hostId, incarnation }, member) => {
+      const network = new WsNetwork({
+        ...member, hostId, clusterName: config.clusterName, incarnation, listenAddress: config.address, broadcastAddress: config.broadcastAddress, listenPort: config.listenPort,
+        maxQueueBytes: MAX_PEER_QUEUE_BYTES, clock, log: (line) => log.info(line), isTesting: config.testing, security: linkSecurity(security, log),
+      })
+      faults?.network(network)
+      await network.listen()
+      return network
+    },
+    exit: (code) => process.exit(code),
+    ...(faults === null ? {} : { faultyHandler: faults.handler }),
+  }
+}
+
+function startAdmin(parts: NodeParts, faults: FaultSwitch | null, { histogram: eventLoopDelay }: EventLoopDelay): Promise<Server> {
+  const { config, log } = parts
+  const { adminToken } = config.security ?? OPEN
+  return startAdminHttp(config.adminAddress, config.adminPort, {
+    ready: () => parts.isReady && parts.isBinaryOpen,
+    token: adminToken,
+    isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
+    health: () => health(parts),
+    testing: faults === null ? null : {
+      setFaults: (text) => faults.set(text), applyFaultQuery: (query) => faults.applyQuery(query),
+      watch: () => watchNode(parts), findKey: (table, key) => findKey(parts, table, key), dataDirectory: config.dataDirectory,
+    },
+    operations: operationParts(parts),
+    control: async (...request) => (await import("../admin/controls.ts")).runControl(parts, ...request),
+    metrics: () => nodeMetrics({
+      system: parts.system, errors: parts.protocol.errors, connections: parts.protocol.connectionCount, eventLoopDelay, unexpectedExceptions: parts.bugs.count,
+      pendingHintBytes: pendingHintBytes(parts), phi: (node) => parts.heartbeats.phi(node),
+      skewMs: (node) => parts.clockSkew.skewMs(node), absentSeconds: (node) => parts.absences.secondsOf(node),
+    }),
+  }, log)
+}
+
+function pendingHintBytes({ metadata, hints }: NodeParts): number {
+  return [...metadata.current().nodes.keys()].reduce((sum, node) => sum + hints.pendingBytes(node), 0)
+}
+
+function health(parts: NodeParts): Record<string, unknown> {
+  const snapshot = parts.metadata.current()
+  const nodes = [...snapshot.nodes.keys()]
+  return {
+    ready: parts.isReady,
+    stoppedBy: parts.failures.stoppedBy ?? parts.admission.refusal?.reason ?? null,
+    canStore: parts.storeHealth.canStore,
+    node: parts.self,
+    hostId: parts.identity.hostId,
+    clusterName: snapshot.clusterName,
+    clusterId: parts.metadata.state().clusterId,
+    epoch: snapshot.epoch,
+    up: nodes.filter((node) => parts.heartbeats.isAlive(node)),
+    down: nodes.filter((node) => !parts.heartbeats.isAlive(node)),
+    pendingViewUpdates: parts.views.pending,
+    pendingHintBytes: pendingHintBytes(parts),
+    clients: parts.protocol.connectionCount,
+    unexpectedExceptions: parts.bugs.count,
+  }
+}

@@ -1,0 +1,94 @@
+// Where a node that was started for testing is struck: its clock, disk, links and answers. What it is told is kept, so that parts
+// that come later (the network, then the statements) begin with it.
+import type { RequestHandler } from "../../cql/request.ts"
+import { FaultyDisk } from "../../runtime/real/faulty-disk.ts"
+import type { FaultsByAddress, LinkFault } from "../../runtime/real/link-faults.ts"
+import { MovableClock } from "../../runtime/real/movable-clock.ts"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import type { ClaimAnswer, NodeWord } from "../local/local-node.ts"
+import { NO_FAULTS, type NodeFaults, readNodeFaults } from "../faults/node-faults.ts"
+import { NO_QUERY_FAULTS, type QueryFaults, applyFaultQuery } from "../faults/query-faults.ts"
+import { ReplyFaults, type ReplyFaultsParts } from "../faults/reply-faults.ts"
+
+interface FaultyNetwork {
+  setFaults(faults: FaultsByAddress): void
+  peerAddress(node: number): { readonly address: string; readonly port: number } | null
+}
+
+export class FaultSwitch {
+  readonly clock = new MovableClock()
+  readonly disk = new FaultyDisk(new RealDisk())
+  #faults: NodeFaults = NO_FAULTS
+  #queryFaults: QueryFaults = NO_QUERY_FAULTS
+  #network: FaultyNetwork | null = null
+  #replies: ReplyFaults | null = null
+
+  /** These and no others from now on: the JSON of a NodeFaults. Throws an Error that says what is wrong, and changes nothing then. */
+  set(text: string): void {
+    const faults = readNodeFaults(text)
+    const { wallMs, advancedMs } = faults.clock
+    if (advancedMs < this.clock.advancedMs) throw new Error(`time does not go back: ${this.clock.advancedMs} ms have passed already`)
+    this.#faults = faults
+    this.#queryFaults = NO_QUERY_FAULTS
+    this.clock.move(wallMs, advancedMs)
+    this.disk.set(faults.disk)
+    this.#strikeNetwork()
+    this.#replies?.set(faults.replies)
+  }
+
+  /** Changes the faults of POST /fault, which last until the next `set`. An invalid query changes nothing. */
+  applyQuery(query: URLSearchParams): void {
+    this.#queryFaults = applyFaultQuery(this.#queryFaults, query)
+    this.disk.set([...this.#faults.disk, ...this.#queryFaults.disk])
+    this.#strikeNetwork()
+  }
+
+  network(network: FaultyNetwork): void {
+    this.#network = network
+    this.#strikeNetwork()
+  }
+
+  /** Puts the rules for answers between clients and `parts.handler`. */
+  readonly handler = (parts: Omit<ReplyFaultsParts, "claim">): RequestHandler => {
+    this.#replies = new ReplyFaults({ ...parts, claim })
+    this.#replies.set(this.#faults.replies)
+    return this.#replies
+  }
+
+  #strikeNetwork(): void {
+    const byAddress = new Map(Object.entries(this.#faults.links))
+    this.#network?.setFaults({
+      size: byAddress.size + this.#queryFaults.links.size,
+      get: (place) => this.#queryFaultAt(place) ?? byAddress.get(place),
+    })
+  }
+
+  /** Node numbers are resolved at each lookup, because the node may join or change its address later. */
+  #queryFaultAt(place: string): LinkFault | undefined {
+    for (const [node, fault] of this.#queryFaults.links) {
+      const peer = this.#network?.peerAddress(node) ?? null
+      if (peer !== null && `${peer.address}:${peer.port}` === place) return fault
+    }
+    return undefined
+  }
+}
+
+const claimedHere = new Set<number>()
+
+/** The process that runs the cluster knows whether another node was first; a node without one is alone. */
+function claim(id: number): Promise<boolean> {
+  if (process.send === undefined || !process.connected) {
+    const isFirst = !claimedHere.has(id)
+    claimedHere.add(id)
+    return Promise.resolve(isFirst)
+  }
+  return new Promise((resolve) => {
+    const hear = (answer: ClaimAnswer): void => {
+      if (answer.claim !== id) return
+      process.off("message", hear)
+      resolve(answer.isGranted)
+    }
+    process.on("message", hear)
+    process.send?.({ claim: id } satisfies NodeWord)
+  })
+}

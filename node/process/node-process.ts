@@ -1,0 +1,70 @@
+// One node as an operating-system process: starts it, tells a parent that waits, and drains it on SIGTERM, SIGINT or SIGHUP.
+import { lookup } from "node:dns/promises"
+import { inspect } from "node:util"
+import type { NodeConfig } from "../settings/config.ts"
+import { ClusterNode } from "./cluster-node.ts"
+import type { NodeWord } from "../local/local-node.ts"
+import { createLog } from "../support/log.ts"
+import { onStopSignal } from "./stop-signals.ts"
+
+/** Resolves once the node serves clients; the process then lives until a signal. Exits with code 1 when it cannot start. */
+export async function runNodeProcess(given: NodeConfig): Promise<void> {
+  const log = createLog(given.logLevel, (line) => process.stdout.write(line))
+  // What comes here struck where state is shared (runtime/bugs.ts): the process ends, and what was acknowledged is in the log.
+  process.on("uncaughtException", (error) => {
+    log.error(`Exception in thread main: ${inspect(error)}`)
+    process.exit(1)
+  })
+  process.on("unhandledRejection", (reason) => {
+    log.error(`Unhandled rejection: ${inspect(reason)}`)
+    process.exit(1)
+  })
+  // The parent that started this node may be gone before it: writing to its pipe must not end the node.
+  process.stdout.on("error", () => undefined)
+  if (given.ignoredSettings !== undefined) log.warn(`These settings of the configuration file are not known here, or cannot have the value given, and change nothing: ${given.ignoredSettings}`)
+  // The first process of a container ignores what it has no handler for, and a start may wait for seeds without end.
+  const endAtOnce = (): never => process.exit(143)
+  if (process.pid === 1) process.on("SIGTERM", endAtOnce).on("SIGINT", endAtOnce)
+  try {
+    const node = await ClusterNode.start({ ...given, seeds: await Promise.all(given.seeds.map((seed) => resolveSeed(seed, given))) }, log)
+    stopOnSignals(node)
+    process.off("SIGTERM", endAtOnce).off("SIGINT", endAtOnce)
+    process.send?.({ ready: true } satisfies NodeWord)
+  } catch (error) {
+    log.error(`Exception encountered during startup: ${(error as Error).message}`)
+    log.debug((error as Error).stack ?? "")
+    process.exit(1)
+  }
+}
+
+function stopOnSignals(node: ClusterNode): void {
+  let stopping = false
+  const stop = (): void => {
+    if (stopping) return
+    stopping = true
+    node.stop().then(
+      () => process.exit(0),
+      (error: unknown) => {
+        process.stderr.write(`${String(error)}\n`)
+        process.exit(1)
+      },
+    )
+  }
+  onStopSignal(stop)
+  // Only a node of a local cluster has this channel: it ends with its parent, however that ended.
+  process.on("disconnect", stop)
+}
+
+/**
+ * Seeds may be host names. One that means this node becomes its address, which tells the first seed that it is that.
+ * Every other stays a name, looked up at each question: it may not be known yet, or still lead to an old address.
+ */
+async function resolveSeed(seed: string, config: NodeConfig): Promise<string> {
+  const match = /^(.*?)(:\d+)?$/.exec(seed)
+  try {
+    const { address } = await lookup(match?.[1] ?? seed, { family: 4 })
+    return address === config.address || address === config.broadcastAddress ? address + (match?.[2] ?? "") : seed
+  } catch {
+    return seed
+  }
+}

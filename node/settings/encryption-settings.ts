@@ -1,0 +1,72 @@
+// client_encryption_options and server_encryption_options, as cassandra.yaml has them, in one line:
+//
+//   --client-encryption-options '{enabled: true, keystore: node.pem, truststore: ca.pem, require_client_auth: true}'
+//
+// Keystores are PEM files with key and certificates, as for Cassandra's PEMBasedSslContextFactory, or PKCS #12; truststores are PEM.
+import { readFileSync } from "node:fs"
+import type { TlsFilesOptions } from "../../runtime/real/tls-files.ts"
+import { parseYaml } from "./parse-yaml.ts"
+
+export interface EncryptionSettings {
+  readonly files: TlsFilesOptions
+  /** Clients may come without. */
+  readonly isOptional: boolean
+  readonly clientCertificates: "none" | "optional" | "required"
+  /** The address of the other side must be in its certificate. */
+  readonly verifiesEndpoint: boolean
+}
+
+/** The last three say nothing here: the files tell their own type, and a PEM truststore has no password. */
+const COMMON = [
+  "enabled", "keystore", "keystore_password", "truststore", "require_client_auth", "protocol", "cipher_suites",
+  "store_type", "ssl_context_factory", "truststore_password",
+]
+const KNOWN = { client: [...COMMON, "optional"], server: [...COMMON, "internode_encryption", "require_endpoint_verification"] }
+
+/** Null: not enabled. Throws an Error that says which setting is wrong. */
+export function encryptionSettings(side: "client" | "server", text: string | undefined): EncryptionSettings | null {
+  if (text === undefined) return null
+  const name = `${side}_encryption_options`
+  const given = parseYaml(text)
+  if (typeof given !== "object" || given === null || Array.isArray(given)) throw new Error(`${name}: expected settings, as in {enabled: true, keystore: node.pem}`)
+  const options = given as Readonly<Record<string, unknown>>
+  const unknown = Object.keys(options).filter((key) => !KNOWN[side].includes(key))
+  if (unknown.length > 0) throw new Error(`${name}: there is no ${unknown.join(", ")}; there are ${KNOWN[side].join(", ")}`)
+  if (!isEnabled(side, name, options)) return null
+  const { keystore, keystore_password: password, truststore, require_client_auth: auth = side === "server", protocol } = options
+  if (typeof keystore !== "string") throw new Error(`${name}: keystore is missing`)
+  if (typeof auth !== "boolean" && auth !== "optional") throw new Error(`${name}: require_client_auth is true, false or optional`)
+  if (auth !== false && typeof truststore !== "string") throw new Error(`${name}: certificates can only be checked with a truststore`)
+  if (protocol !== undefined && protocol !== "TLS" && protocol !== "TLSv1.2" && protocol !== "TLSv1.3") throw new Error(`${name}: protocol is TLS, TLSv1.2 or TLSv1.3`)
+  return {
+    files: {
+      keystore, ...(password === undefined ? {} : { keystorePassword: String(password) }), ...(typeof truststore === "string" ? { truststore } : {}),
+      ...(protocol === "TLSv1.3" ? { minVersion: protocol } : {}), ...(options["cipher_suites"] === undefined ? {} : { ciphers: ([] as unknown[]).concat(options["cipher_suites"]).join(":") }),
+    },
+    isOptional: isTrue(name, options, "optional"),
+    clientCertificates: auth === true ? "required" : auth === false ? "none" : "optional",
+    verifiesEndpoint: isTrue(name, options, "require_endpoint_verification"),
+  }
+}
+
+function isEnabled(side: "client" | "server", name: string, options: Readonly<Record<string, unknown>>): boolean {
+  if (side === "client") return isTrue(name, options, "enabled")
+  const { internode_encryption: wanted = "none" } = options
+  if (wanted !== "all" && wanted !== "none") throw new Error(`${name}: internode_encryption is all or none; between some nodes only is not possible`)
+  return wanted === "all"
+}
+
+function isTrue(name: string, options: Readonly<Record<string, unknown>>, key: string): boolean {
+  const value = options[key] ?? false
+  if (typeof value !== "boolean") throw new Error(`${name}: ${key} is true or false`)
+  return value
+}
+
+const LEAST_SECRET = 16
+
+/** The first line of a file. Throws when it is too short to be one. */
+export function secretOf(path: string): string {
+  const secret = (readFileSync(path, "utf8").split("\n")[0] ?? "").trim()
+  if (secret.length < LEAST_SECRET) throw new Error(`${path}: a secret has at least ${LEAST_SECRET} characters`)
+  return secret
+}

@@ -1,0 +1,36 @@
+import { cpSync, mkdtempSync, rmSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { afterEach, beforeEach, expect, test } from "vitest"
+import { RealDisk } from "../../runtime/real/real-disk.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+import { type Identity, openIdentity } from "./identity.ts"
+import { readStateFile, writeStateFile } from "./state-file.ts"
+
+const disk = new RealDisk()
+const random = new SimulatedRandom(1)
+let directory: string
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "belvedere-identity-"))
+})
+afterEach(() => rmSync(directory, { recursive: true, force: true }))
+
+const saved = (): Identity => readStateFile(disk, `${directory}/identity`) as Identity
+
+test("a directory of an earlier format keeps its host id, and is closed to the releases that wrote it", async () => {
+  cpSync(join(import.meta.dirname, "../members/testdata/directory-without-cluster-id"), directory, { recursive: true })
+  const before = saved()
+  const after = await openIdentity(disk, directory, before.clusterName, random)
+  expect(before.formatVersion).toBe(1)
+  // They would not see the metadata log, and take up the schema of before.
+  expect(after).toEqual({ ...before, formatVersion: 2, incarnation: before.incarnation + 1 })
+  expect(saved()).toEqual(after)
+})
+
+test("a directory of a later format, or of another cluster, is refused and stays as it is", async () => {
+  const later = { ...(await openIdentity(disk, directory, "ours", random)), formatVersion: 4 }
+  await expect(openIdentity(disk, directory, "theirs", random)).rejects.toThrow("Saved cluster name ours != configured name theirs")
+  await writeStateFile(disk, directory, "identity", later)
+  await expect(openIdentity(disk, directory, "ours", random)).rejects.toThrow("was written by a newer release (format 4; this one knows 3)")
+  expect(saved()).toEqual(later)
+})

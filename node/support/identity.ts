@@ -1,0 +1,55 @@
+// Who this node is: its host id, given once, and how often it has been started.
+import type { Disk } from "../../runtime/disk.ts"
+import type { Random } from "../../runtime/random.ts"
+import { readStateFile, writeStateFile } from "./state-file.ts"
+
+const FILE = "identity"
+/**
+ * Of all that is in the data directory. It rises when an earlier release would take what it finds for less than there is.
+ * 2: the metadata state may be behind, and the rest of the changes in the metadata log.
+ * 3: the schema has had a view with newer rules. Until then a directory stays at 2, so that an upgrade can be undone.
+ */
+const FORMAT_VERSION = 3
+const FIRST_FORMAT_VERSION = 2
+/** Peers refuse a process that counts fewer starts than an earlier one. An old copy that is kept skips so many. */
+const FORGOTTEN_STARTS = 1000
+
+export interface Identity {
+  readonly formatVersion: number
+  readonly clusterName: string
+  readonly hostId: string
+  /** Starts of this node, this one included. */
+  readonly incarnation: number
+}
+
+/** The directory holds data of another cluster or of a newer release. */
+export class DataDirectoryError extends Error {
+  override readonly name = "DataDirectoryError"
+}
+
+/** Reads or makes the identity, counts this start, and makes that durable. REQUIRES: the directory is locked. */
+export async function openIdentity(disk: Disk, directory: string, clusterName: string, random: Random, mayBeCopy = false): Promise<Identity> {
+  const known = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
+  if (known !== null) {
+    if (known.formatVersion > FORMAT_VERSION) {
+      throw new DataDirectoryError(`${directory} was written by a newer release (format ${known.formatVersion}; this one knows ${FORMAT_VERSION})`)
+    }
+    if (known.clusterName !== clusterName) {
+      throw new DataDirectoryError(`Saved cluster name ${known.clusterName} != configured name ${clusterName} in ${directory}`)
+    }
+  }
+  const identity: Identity = {
+    formatVersion: Math.max(known?.formatVersion ?? 0, FIRST_FORMAT_VERSION),
+    clusterName,
+    hostId: known?.hostId ?? random.uuid(),
+    incarnation: (known?.incarnation ?? 0) + (mayBeCopy ? FORGOTTEN_STARTS : 1),
+  }
+  await writeStateFile(disk, directory, FILE, identity)
+  return identity
+}
+
+/** Makes older releases refuse the directory. Resolves once that is durable. */
+export async function closeToOlderReleases(disk: Disk, directory: string, identity: Identity): Promise<void> {
+  if (identity.formatVersion === FORMAT_VERSION) return
+  await writeStateFile(disk, directory, FILE, { ...identity, formatVersion: FORMAT_VERSION })
+}

@@ -1,0 +1,29 @@
+// system_views.view_status and system_views.view_jobs (docs/view-jobs.md). Unlike their neighbours they tell of the whole cluster.
+import type { SystemTableDefinition } from "./system-table.ts"
+import { BIGINT, BOOLEAN, DOUBLE, INT, TEXT, TIMESTAMP } from "./system-types.ts"
+
+export const VIEW_TABLES: readonly SystemTableDefinition[] = [
+  {
+    id: 470,
+    name: "view_status",
+    options: { comment: "how far each materialized view is behind, on all nodes" },
+    partitionKey: { keyspace_name: TEXT },
+    clustering: { view_name: TEXT },
+    regular: {
+      backlog_bytes: BIGINT, backlog_rows: BIGINT, backlog_rows_in_log: BIGINT, base_table_name: TEXT, dirty_ranges: INT, held_entries: BIGINT,
+      last_full_scrub: TIMESTAMP, last_refresh: TIMESTAMP, mismatches_ghost: BIGINT, mismatches_hiding: BIGINT, mismatches_missing: BIGINT,
+      mismatches_stale: BIGINT, oldest_obligation_age_ms: BIGINT, refresh: TEXT, staleness_bound_ms: BIGINT, state: TEXT, unreachable_nodes: INT,
+    },
+  },
+  {
+    id: 471,
+    name: "view_jobs",
+    options: { comment: "builds, scrubs, repairs and refreshes of materialized views, on all nodes" },
+    partitionKey: { keyspace_name: TEXT },
+    clustering: { view_name: TEXT, job_id: TEXT },
+    regular: {
+      checked: BIGINT, dry_run: BOOLEAN, ended_at: TIMESTAMP, ghost: BIGINT, hiding: BIGINT, kind: TEXT, missing: BIGINT, progress_percent: DOUBLE,
+      remaining_seconds: BIGINT, rows_per_second: INT, stale: BIGINT, started_at: TIMESTAMP, state: TEXT, unsettled: BIGINT, waits_for: TEXT,
+    },
+  },
+]

@@ -1,0 +1,24 @@
+// The file `repairs` of the data directory: when ranges of tables were last repaired. Without it everything is repaired once more.
+import type { SavedRecords } from "../../coordinator/repair/repair-records.ts"
+import type { Disk } from "../../runtime/disk.ts"
+import type { Log } from "../support/log.ts"
+import { readStateFile, writeStateFile } from "../support/state-file.ts"
+
+const FILE = "repairs"
+
+export function repairsFile(disk: Disk, directory: string, log: Log): { readonly saved: SavedRecords | null; save(records: SavedRecords): Promise<void> } {
+  return {
+    saved: read(disk, directory, log),
+    // A disk that refuses is reported by whoever needs it more.
+    save: (records) => writeStateFile(disk, directory, FILE, records).catch((error: unknown) => log.info(`Repairs are not written down: ${String(error)}`)),
+  }
+}
+
+function read(disk: Disk, directory: string, log: Log): SavedRecords | null {
+  try {
+    return readStateFile(disk, `${directory}/${FILE}`) as SavedRecords | null
+  } catch (error) {
+    log.info(`What was repaired is not known any more: ${String(error)}`)
+    return null
+  }
+}

@@ -1,0 +1,178 @@
+// Acts on the cluster's verdict about this node's data directory (members/admission.ts), during the start and at any
+// later time. A refused node is fenced: it serves neither clients nor peers. It then replaces itself if that is safe.
+import { kindOfError } from "../../runtime/bugs.ts"
+import type { Timer } from "../../runtime/clock.ts"
+import { LEFT, type Refusal } from "../members/admission.ts"
+import { askWhetherMember } from "../members/member-question.ts"
+import { JoinRefusedError, isOwnAddress } from "../members/membership.ts"
+import { SupersededError, supersede } from "../members/self-replacement.ts"
+import type { NodeParts } from "./wire-node.ts"
+
+const TICK_MS = 1000
+/** Between two questions to peers that are down. They may have dropped their links to this node on purpose. */
+const ASK_EVERY_MS = 3000
+/** How long a start waits for the other nodes that a replacement needs. */
+const OTHERS_WAIT_MS = 30_000
+const LOOK_EVERY_MS = 100
+const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join anew"
+
+/** The clients' port. */
+export interface Clients {
+  open(): Promise<void>
+  close(): Promise<void>
+}
+
+export class StaleDataWatch {
+  /** What ends the start if this node turns out to be a member no more. */
+  readonly leftReason: string
+  readonly #parts: NodeParts
+  readonly #clients: Clients
+  /** By its own metadata at its start. */
+  readonly #wasMember: boolean
+  #timer: Timer | null = null
+  #askedMs = -Infinity
+  #isAsking = false
+  #isServing = false
+  #isActing = false
+  #hasFailed = false
+  /** This class closed the clients' port. A port that the operator closed stays closed. */
+  #mustReopen = false
+  /** The refusal that clients were sent away for, as it was logged. */
+  #reason: string | null = null
+
+  constructor(parts: NodeParts, clients: Clients) {
+    this.#parts = parts
+    this.#clients = clients
+    this.#wasMember = parts.metadata.current().nodes.has(parts.self)
+    this.leftReason = parts.metadata.current().nodes.get(parts.self)?.state === "joining" ? BOOTSTRAP_ABORTED : LEFT
+    parts.admission.onChange = () => this.#changed()
+  }
+
+  /** Asks seeds and peers by address. Resolves when each has answered or timed out. */
+  async askAll(): Promise<void> {
+    this.#askedMs = this.#parts.ports.clock.monotonicMs()
+    await Promise.all(Array.from(othersOf(this.#parts), (target) => askWhetherMember(this.#parts, target)))
+  }
+
+  /** REQUIRES: the router has started. */
+  start(): void {
+    this.#timer = this.#parts.ports.clock.every(TICK_MS, () => {
+      this.#parts.peerChecks.tick()
+      this.#checkOwnMetadata()
+      void this.#askMissing()
+      if (this.#parts.router.isFenced || this.#reason !== null) this.#changed()
+    })
+  }
+  stop(): void {
+    if (this.#timer !== null) this.#parts.ports.clock.cancel(this.#timer)
+  }
+
+  /** During the start. Rejects with SupersededError or JoinRefusedError if the node must not serve. */
+  async untilAdmitted(): Promise<void> {
+    const { admission, ports: { clock }, log } = this.#parts
+    const deadlineMs = clock.monotonicMs() + OTHERS_WAIT_MS
+    this.#checkOwnMetadata()
+    if (admission.refusal?.remedy === "wait") log.info("The data directory is stale: waiting for all other nodes to be up")
+    while (admission.refusal?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS)
+    const { refusal } = admission
+    if (refusal === null) return
+    // An aborted bootstrap must not begin again by itself, whatever --on-stale-data says.
+    const isAborted = refusal.why === "left" && this.leftReason === BOOTSTRAP_ABORTED
+    if (refusal.remedy === "replace" && !isAborted) await this.#supersede(refusal)
+    throw new JoinRefusedError(refusal.why === "left" ? this.leftReason : refusal.reason)
+  }
+
+  /** The start is over: from now on this class acts by itself. */
+  serving(): void {
+    this.#isServing = true
+    this.#changed()
+  }
+
+  /** A node that is given up while it runs may read that in the metadata log, before its peers drop their links. */
+  #checkOwnMetadata(): void {
+    const { admission, metadata, self, diskAge } = this.#parts
+    if (metadata.current().nodes.get(self)?.lost === undefined) return
+    admission.accuse({ why: "left", by: "this node", run: diskAge.run.id, areOthersUp: false })
+  }
+
+  /** In this run. Such a node has closed its ports already, and does not join again. */
+  get #isDecommissioned(): boolean {
+    return this.#wasMember && !this.#parts.metadata.current().nodes.has(this.#parts.self)
+  }
+
+  #changed(): void {
+    const { admission, router, isStopped } = this.#parts
+    if (isStopped || this.#isDecommissioned) return
+    const { refusal } = admission
+    router.isFenced = refusal !== null
+    if (this.#isServing && !this.#isActing) void this.#act(refusal)
+  }
+
+  async #act(refusal: Refusal | null): Promise<void> {
+    const parts = this.#parts
+    this.#isActing = true
+    try {
+      if (refusal === null) await this.#resume()
+      else await this.#refuse(refusal)
+    } catch (error) {
+      if (error instanceof SupersededError) {
+        parts.log.warn(error.message)
+        return parts.ports.restart?.()
+      }
+      // The disk may still be full. The next tick tries again.
+      if (kindOfError(error) === "sharedState") throw error
+      const what = refusal === null ? "resume service yet" : "replace itself yet. Make room if its disk is full"
+      if (!this.#hasFailed) parts.log.warn(`The node cannot ${what}: ${String(error)}`)
+      this.#hasFailed = true
+    }
+    this.#isActing = false
+    if ((parts.admission.refusal === null) !== (refusal === null)) this.#changed()
+  }
+
+  async #refuse(refusal: Refusal): Promise<void> {
+    const parts = this.#parts
+    if (refusal.reason !== this.#reason) parts.log.error(`Stopping service to clients and to other nodes. ${refusal.reason}`)
+    this.#reason = refusal.reason
+    parts.isReady = false
+    this.#mustReopen ||= parts.isBinaryOpen
+    await this.#clients.close()
+    if (refusal.remedy === "replace") await this.#supersede(refusal)
+  }
+
+  async #resume(): Promise<void> {
+    const parts = this.#parts
+    if (this.#reason === null || parts.isDrained || parts.failures.stoppedBy !== null) return
+    if (this.#mustReopen) await this.#clients.open()
+    this.#mustReopen = false
+    this.#reason = null
+    parts.log.info("The other nodes accept this node's data directory: service resumes")
+    parts.isReady = true
+  }
+
+  #supersede({ reason }: Refusal): Promise<never> {
+    const { ports: { disk }, config, identity: { hostId } } = this.#parts
+    return supersede(disk, config.dataDirectory, { hostId, seeds: [...othersOf(this.#parts)] }, reason)
+  }
+
+  async #askMissing(): Promise<void> {
+    const parts = this.#parts
+    const { metadata, network, heartbeats, ports: { clock } } = parts
+    if (this.#isAsking || clock.monotonicMs() - this.#askedMs < ASK_EVERY_MS) return
+    const snapshot = metadata.current()
+    if (this.#isDecommissioned) return
+    const peers = [...snapshot.nodes.keys()].filter((node) => !heartbeats.isAlive(node))
+      .flatMap((node) => network.peerAddress(node) ?? [])
+    if (peers.length === 0) return
+    this.#askedMs = clock.monotonicMs()
+    this.#isAsking = true
+    await Promise.all(peers.map(({ address, port }) => askWhetherMember(parts, `${address}:${port}`)))
+    this.#isAsking = false
+  }
+}
+
+/** Where other members may be, as far as this node knows. */
+export function othersOf({ config, metadata, network }: NodeParts): Set<string> {
+  const peers = [...metadata.current().nodes.keys()].flatMap((node) => network.peerAddress(node) ?? [])
+  const targets = [...config.seeds, ...peers.map(({ address, port }) => `${address}:${port}`)]
+  return new Set(targets.filter((target) => !isOwnAddress(config, target)))
+}

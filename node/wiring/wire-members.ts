@@ -1,0 +1,149 @@
+// Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is off.
+import { minOf } from "../../data/arrays.ts"
+import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
+import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
+import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
+import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
+import type { MessageRouter } from "../../coordinator/requests/messages.ts"
+import type { NodeNetwork } from "../../runtime/network.ts"
+import type { Log } from "../support/log.ts"
+import { Absences } from "../members/absences.ts"
+import { Admission } from "../members/admission.ts"
+import { Attendance } from "../members/attendance.ts"
+import { ClockSkew } from "../members/clock-skew.ts"
+import { DiskAge } from "../members/disk-age.ts"
+import { Heartbeats } from "../members/heartbeats.ts"
+import type { Hello } from "../members/hello.ts"
+import { type Identity, closeToOlderReleases } from "../support/identity.ts"
+import { askWhetherMember } from "../members/member-question.ts"
+import { PeerAges } from "../members/peer-ages.ts"
+import { PeerChecks } from "../members/peer-checks.ts"
+import { PeerJudge, endpointOf } from "../members/peer-judge.ts"
+import { StoreHealth } from "../members/store-health.ts"
+import { endOf } from "../metadata/history.ts"
+import type { MetadataService } from "../metadata/metadata-service.ts"
+import type { NodePorts } from "../ports.ts"
+import type { NodeConfig } from "../settings/config.ts"
+import { stateFile } from "../support/state-file.ts"
+
+/** A node that has not compared its clock with any peer's purges nothing for so long after its start. */
+const UNCHECKED_CLOCK_MS = 3_600_000
+/** --on-stale-data is about the disk as it was at the start, and lapses after this time. */
+const CHOICE_MS = 600_000
+
+export interface MemberDeps {
+  readonly self: number
+  readonly ports: NodePorts
+  readonly config: NodeConfig
+  readonly log: Log
+  readonly identity: Identity
+  readonly network: NodeNetwork
+  readonly router: MessageRouter
+  readonly metadata: MetadataService
+  peerChanged(node: number, change: "UP" | "DOWN"): void
+  /** A peer that refused writes stores them again. */
+  storesAgain(node: number): void
+  hasWork(): boolean
+  isRepairedSince(seconds: number): boolean
+}
+
+export interface MemberParts {
+  readonly heartbeats: Heartbeats
+  readonly diskAge: DiskAge
+  readonly peerAges: PeerAges
+  readonly absences: Absences
+  readonly attendance: Attendance
+  readonly storeHealth: StoreHealth
+  readonly peerJudge: PeerJudge
+  readonly peerChecks: PeerChecks
+  readonly admission: Admission
+  readonly clockSkew: ClockSkew
+  ownHello(): Hello
+  /** The node is up and stores writes. */
+  isPresent(node: number): boolean
+  /** Null: unknown. */
+  featureLevelOf(node: number): number | null
+  /** By how many seconds purging must lag this node's clock, in case that is ahead. */
+  purgeLagSeconds(): number
+}
+
+export function wireMembers(deps: MemberDeps): MemberParts {
+  const { self, ports: { clock, disk, random }, config, log, router, metadata } = deps
+  const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
+  const snapshot = (): Snapshot => metadata.current()
+  const peers = (): number[] => [...snapshot().nodes.keys()].filter((node) => node !== self)
+  const endpointOfNode = (node: number): string | null =>
+    [snapshot().nodes.get(node) ?? []].flat().map(endpointOf)[0] ?? null
+  const isAlive = (node: number): boolean => heartbeats.isAlive(node)
+  const isPresent = (node: number): boolean => (node === self ? storeHealth.canStore : isAlive(node) && heartbeats.canStore(node))
+  const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
+  const peerAges = new PeerAges(file("peer-ages"))
+  const absences = new Absences(file("absences"))
+  const storeHealth = new StoreHealth()
+  const attendance = new Attendance({
+    clock, absences, snapshot, isPresent, isRepairedSince: deps.isRepairedSince,
+    isInService: () => metadata.leader !== 0 && !router.isFenced && storeHealth.canStore,
+  })
+  const startedMs = clock.monotonicMs()
+  const onStaleData = (): NodeConfig["onStaleData"] => (clock.monotonicMs() - startedMs < CHOICE_MS ? config.onStaleData : undefined)
+  const ownHello = (): Hello => ({
+    hostId: deps.identity.hostId, endpoint: `${config.broadcastAddress}:${config.listenPort}`, runs: diskAge.runs,
+    history: metadata.history(), hasLeader: metadata.leader !== 0, servedSeconds: attendance.servedSeconds,
+    voters: metadata.voters.length, isKept: onStaleData() === "keep",
+  })
+  const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
+  const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, clock, onStaleData, isAlive })
+  // Before the heartbeats, so that the hello is the first message on a new link.
+  const peerChecks = new PeerChecks({
+    router, metadata, judge: peerJudge, ages: peerAges, absences, ownHello,
+    heard: (hello, own) => admission.heard(hello, own), refused: (node) => heartbeats.judge(node),
+    tooOld: (node, reason) => log.warn(`${endpointOfNode(node) ?? `Node ${node}`} is refused: ${reason}`),
+    admittedUnchecked: (node) => {
+      const peer = deps.network.peerAddress(node)
+      if (peer !== null) void askWhetherMember({ ...deps, ...parts }, `${peer.address}:${peer.port}`)
+    },
+  })
+  const clockSkew = new ClockSkew({ router, clock, log, endpointOf: endpointOfNode })
+  const changed = (node: number, isUp: boolean): void => {
+    metadata.peerChanged(node, isUp)
+    deps.peerChanged(node, isUp ? "UP" : "DOWN")
+  }
+  const heartbeats: Heartbeats = new Heartbeats(router, clock, peers, {
+    up: (node) => changed(node, true), down: (node) => changed(node, false), storesAgain: deps.storesAgain,
+    heard: (node, epoch, pulse) => metadata.heartbeat(node, epoch, pulse),
+    timeHeard: (node, micros) => clockSkew.heard(node, micros),
+    admits: (message, stamp) => peerChecks.admitsHeartbeat(message, stamp),
+    isAdmitted: (node) => peerChecks.isAdmitted(node),
+    stamp: () => ({ ...endOf(metadata.state()), run: diskAge.run.id, age: diskAge.own }),
+    canStore: () => storeHealth.canStore, pulse: () => metadata.pulse, hasWork: deps.hasWork,
+  })
+  const featureLevelOf = (node: number): number | null => heartbeats.featureLevelOf(node) ?? peerAges.featureLevelOf(node)
+  const purgeLagSeconds = (): number => {
+    const checkable = peers().filter((node) => featureLevelOf(node) !== FEATURE_LEVEL.none)
+    const skews = checkable.flatMap((node) => clockSkew.skewMs(node) ?? [])
+    if (checkable.length > 0 && skews.length === 0 && clock.monotonicMs() - startedMs < UNCHECKED_CLOCK_MS) return Infinity
+    const seconds = -minOf(skews, 0) / 1000
+    return seconds > CLOCK_ERROR_SECONDS ? Math.ceil(seconds) : 0
+  }
+  const parts: MemberParts = {
+    heartbeats, diskAge, peerAges, absences, attendance, storeHealth, peerJudge, peerChecks, admission, clockSkew,
+    ownHello, isPresent, featureLevelOf, purgeLagSeconds,
+  }
+  guardAgainstDowngrade(deps)
+  return parts
+}
+
+function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
+  let isClosed = false
+  const follow = ({ schemaDescriptor }: Snapshot): void => {
+    if (isClosed || viewWithNewRules(schemaDescriptor) === null) return
+    isClosed = true
+    closeToOlderReleases(disk, config.dataDirectory, identity).catch((error: unknown) => {
+      // The next change of the metadata tries again.
+      isClosed = false
+      log.warn(`The data directory could not be closed to older releases: ${String(error)}`)
+    })
+  }
+  metadata.subscribe(follow)
+  follow(metadata.current())
+}

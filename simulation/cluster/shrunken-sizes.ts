@@ -1,0 +1,31 @@
+// Internal sizes (data/internal-sizes.ts) that are drawn from a seed, so that small data reaches the code that large
+// data would.
+import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
+import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
+
+/** `mixed`: each size is small or as in production, at even odds. `small`: all are small. */
+export type SizesMode = "production" | "mixed" | "small"
+
+const SMALL_COUNTS = [1, 2, 3, 5, 8]
+const SMALL_BYTES = [1, 60, 200, 1000]
+
+/** Each size has a generator of its own name, so that a new size changes no other. */
+export function drawSizes(seed: number | string, mode: SizesMode = "small"): InternalSizes {
+  const sizes = { ...DEFAULT_SIZES }
+  if (mode === "production") return sizes
+  for (const name of Object.keys(sizes) as (keyof InternalSizes)[]) {
+    const random = new SimulatedRandom(`size ${name} ${seed}`)
+    const choices = /bytes/i.test(name) ? SMALL_BYTES : SMALL_COUNTS
+    const small = choices[random.below(choices.length)] as number
+    if (mode === "small" || random.below(2) === 0) sizes[name] = small
+  }
+  return sizes
+}
+
+/**
+ * Restores the two sizes that bound isolation: a read of a partition that exceeds either is not one point in time.
+ * Workloads may rely on reading a small partition atomically, as applications do in production.
+ */
+export function withProductionIsolation(sizes: InternalSizes): InternalSizes {
+  return { ...sizes, rowsPerShare: DEFAULT_SIZES.rowsPerShare, selectCommandRows: DEFAULT_SIZES.selectCommandRows }
+}

@@ -1,0 +1,154 @@
+// One node of a simulated cluster: wired, started and joined as a real one is, on simulated ports; over the real store or one
+// in memory.
+import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
+import type { NodeConfig } from "../../node/settings/config.ts"
+import type { Log } from "../../node/support/log.ts"
+import type { NodePorts, NodeStore } from "../../node/ports.ts"
+import { NODE_EVENTS, startNode } from "../../node/wiring/start-node.ts"
+import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
+import { type NodeParts, wireNode } from "../../node/wiring/wire-node.ts"
+import type { AppendFile, Disk } from "../../runtime/disk.ts"
+import type { SimulatedProcess } from "../../runtime/simulated/simulation.ts"
+import { type StoreParts, openStore } from "../../storage/open-store.ts"
+import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "../../storage/tables/store-options.ts"
+import { lendToCoordinator, lendToStore } from "./borrowed-buffers.ts"
+import type { MemoryStore } from "./memory-store.ts"
+
+const USUAL_LAG_MS = 200
+
+/** How long the file of a node's metadata takes; null: drawn for each change. */
+export interface MetadataLag {
+  ms: number | null
+}
+
+export interface SimulatedNodeOptions {
+  /** What differs from `configOf`. */
+  readonly config?: Partial<NodeConfig>
+  readonly storeOptions: Partial<StoreOptions>
+  /** How long the files of identity and metadata take at most. */
+  readonly metadataLagMs?: number
+  /** Puts other ports in the place of simulated ones. */
+  readonly ports?: (ports: NodePorts, process: SimulatedProcess) => NodePorts
+  /** Takes the place of the engine. */
+  readonly memory: MemoryStore | null
+  /** Gets what the node logs as an error; unset: that fails the run. */
+  readonly onError?: (line: string) => void
+  /** What a node logs as a warning or worse fails the run, unless this says otherwise. */
+  readonly warned: ((node: number, line: string) => void) | null
+}
+
+export function configOf(node: number): NodeConfig {
+  const address = `10.0.0.${node}`
+  return {
+    clusterName: "simulated", dataDirectory: `node${node}`, address, broadcastAddress: address, nativePort: 9042, listenPort: 7000, adminAddress: address, adminPort: 7199,
+    seeds: ["10.0.0.1:7000"], begin: node === 1, wishedNumber: node, dataCenter: "datacenter1", rack: `rack${node}`, tokensPerNode: 16, testing: false, logLevel: "INFO",
+    memtableSpaceBytes: DEFAULT_STORE_OPTIONS.memtableSpaceBytes, storage: DEFAULT_STORAGE_SETTINGS, autoSnapshot: false,
+    hasColumnMasks: true, hasViewExtensions: false, userDefinedFunctions: { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: 20 },
+  }
+}
+
+export class SimulatedNode {
+  readonly node: number
+  readonly process: SimulatedProcess
+  readonly parts: NodeParts
+  readonly metadataLag: MetadataLag
+
+  private constructor(process: SimulatedProcess, parts: NodeParts, metadataLag: MetadataLag) {
+    this.node = process.node
+    this.process = process
+    this.parts = parts
+    this.metadataLag = metadataLag
+  }
+
+  get metadata(): NodeParts["metadata"] {
+    return this.parts.metadata
+  }
+  get liveness(): NodeParts["heartbeats"] {
+    return this.parts.heartbeats
+  }
+  get store(): NodeStore {
+    return this.parts.store
+  }
+  get coordinator(): NodeParts["coordinator"] {
+    return this.parts.coordinator
+  }
+  get hints(): NodeParts["hints"] {
+    return this.parts.hints
+  }
+  get views(): NodeParts["views"] {
+    return this.parts.views
+  }
+  get executor(): NodeParts["executor"] {
+    return this.parts.executor
+  }
+
+  /** Opens the data directory, which may hold what an earlier process wrote. Resolves once clients are served. */
+  static async start(process: SimulatedProcess, options: SimulatedNodeOptions): Promise<SimulatedNode> {
+    const { storeOptions } = options
+    const config = configOf(process.node)
+    const { commitlogSync = "periodic", commitlogSegmentBytes = config.storage.commitlogSegmentSizeBytes } = storeOptions
+    const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
+    const lag: MetadataLag = { ms: null }
+    const given = { ...config, storage, ...options.config }
+    // Hints and deadlines go by the mode of the log, too: a whole configuration must not put it back.
+    if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
+    const ports = portsOf(process, given, options, lag)
+    const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
+    lendToCoordinator(parts.coordinator)
+    await startNode(parts)
+    return new SimulatedNode(process, parts, lag)
+  }
+}
+
+function portsOf(process: SimulatedProcess, config: NodeConfig, { memory, storeOptions, metadataLagMs = USUAL_LAG_MS }: SimulatedNodeOptions, lag: MetadataLag): NodePorts {
+  const { clock, random, jobs, listener, network, node } = process
+  return {
+    clock, disk: lateMetadataDisk(process, lag, metadataLagMs), random, jobs, passwordJobs: jobs, listener,
+    openNetwork: ({ hostId }, member) => {
+      network.openAs(member, { hostId, address: config.broadcastAddress, port: config.listenPort })
+      return Promise.resolve(network)
+    },
+    openStore: async (parts: StoreParts) => {
+      const options = { ...parts.options, ...storeOptions }
+      if (memory === null) return lendToStore(await openStore({ ...parts, options }))
+      memory.reopen(parts.events, parts.options.tables)
+      return memory
+    },
+    exit: (code) => {
+      throw new Error(`node ${node} ends with code ${code}`)
+    },
+  }
+}
+
+/**
+ * The disk, where the files of identity and metadata take their time, as on a machine that is busy: nodes are behind each other's metadata
+ * by up to `maxLagMs`, and requests meet coordinators and replicas that have not heard of a change yet.
+ */
+function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: MetadataLag, maxLagMs: number): Disk {
+  const delays = random.child("metadata")
+  const late = (file: AppendFile): AppendFile => ({
+    size: file.size, write: (bytes) => file.write(bytes), close: () => file.close(),
+    sync: (done) => file.sync((error) => void clock.after(lag.ms ?? delays.float() * maxLagMs, () => done(error))),
+  })
+  return {
+    appendFile: (path, options) => (/\/(metadata|identity)\.tmp$/.test(path) ? late(disk.appendFile(path, options)) : disk.appendFile(path, options)),
+    writeFile: disk.writeFile.bind(disk), readFile: disk.readFile.bind(disk), exists: disk.exists.bind(disk), list: disk.list.bind(disk),
+    makeDirectory: disk.makeDirectory.bind(disk), rename: disk.rename.bind(disk), link: disk.link.bind(disk), remove: disk.remove.bind(disk),
+    removeTree: disk.removeTree.bind(disk), syncDirectory: disk.syncDirectory.bind(disk), lock: disk.lock.bind(disk), freeBytes: disk.freeBytes.bind(disk),
+  }
+}
+
+function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOptions): Log {
+  const fail = (line: string): void => {
+    // What unwinds after a crash is no process any more.
+    if (!process.clock.isAlive) return
+    if (line.startsWith("Whoever reaches ")) return
+    if (warned !== null) {
+      warned(process.node, line)
+      return
+    }
+    // A loss of power tears a file that nobody waited for: hints are a second chance, not a proof.
+    if (process.incarnation === 1 || !/hint file .* damaged/.test(line)) throw new Error(`node ${process.node} says: ${line}`)
+  }
+  return { debug: () => undefined, info: () => undefined, warn: fail, error: onError ?? fail }
+}

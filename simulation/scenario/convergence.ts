@@ -1,0 +1,49 @@
+// Judges a workload once its clients have ended and all faults are over.
+//
+// 1. What must never be seen is looked for at once, at QUORUM.
+// 2. A read at ALL repairs what only a repair can: a write whose coordinator died has no hint.
+// 3. Soon every node must give the same answers at ONE, with nothing wrong or unfinished in them.
+import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
+import { type Time, eventually } from "../testbeds/testbed.ts"
+import type { Rows, Session, Workload } from "../workloads/workload.ts"
+import { rowDifferences } from "../workloads/same-rows.ts"
+
+const TOLD = 10
+
+/** `sessions`: one for each node, by its name. Throws an Error that lists what is wrong. */
+export async function checkConvergence(time: Time, workload: Workload, sessions: ReadonlyMap<string, Session>): Promise<void> {
+  const [firstName, first] = [...sessions][0] as [string, Session]
+  const read = (session: Session, consistency: Consistency): Promise<Rows[]> => readAll(workload, session, consistency)
+  const atQuorum = await eventually(time, () => read(first, CONSISTENCY.quorum))
+  refuseAny(`${workload.name}: wrong at QUORUM once all nodes were back`, workload.judge(atQuorum).wrong)
+  await eventually(time, () => read(first, CONSISTENCY.all))
+  await eventually(time, async () => {
+    let reference: Rows[] | null = null
+    for (const [name, session] of sessions) {
+      const answers = await read(session, CONSISTENCY.one)
+      const { wrong, unfinished } = workload.judge(answers)
+      refuseAny(`${workload.name}: does not become right at ONE through ${name}`, [...wrong, ...unfinished])
+      reference ??= answers
+      const differences = reference.flatMap((rows, index) => rowDifferences(rows, answers[index] ?? []))
+      refuseAny(`${workload.name}: ${name} does not come to answer as ${firstName} does`, differences)
+    }
+    await workload.check?.(first)
+  })
+}
+
+/** Throws an Error with the title and the first problems, if there are any. */
+export function refuseAny(title: string, problems: readonly string[]): void {
+  if (problems.length === 0) return
+  const more = problems.length > TOLD ? [`and ${problems.length - TOLD} more`] : []
+  throw new Error([title, ...problems.slice(0, TOLD), ...more].join("\n  "))
+}
+
+async function readAll(workload: Workload, session: Session, consistency: Consistency): Promise<Rows[]> {
+  const answers: Rows[] = []
+  for (const text of workload.reads()) {
+    const { kind, rows } = await session.ask(text, consistency)
+    if (kind !== "done") throw new Error(`without any fault, this cannot be read at ${consistencyName(consistency)}: ${text}`)
+    answers.push(rows)
+  }
+  return answers
+}
