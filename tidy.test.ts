@@ -15,7 +15,7 @@ test("no default exports, no barrels, no unfinished marks", () => {
   for (const file of sources) {
     if (file === "tidy.test.ts") continue
     const text = readFileSync(join(root, file), "utf8")
-    if (/^export default/m.test(text) && !/^vitest\..*config\.ts$/.test(file)) wrong.push(`${file}: default export`)
+    if (/^export default/m.test(text) && !/(^|\/)vitest\.[\w.-]*config\.ts$/.test(file)) wrong.push(`${file}: default export`)
     if (/^export \*/m.test(text)) wrong.push(`${file}: barrel`)
     if (/\b(TODO|FIXME|XXX)\b/.test(text)) wrong.push(`${file}: unfinished mark`)
     if (/\b(test|it|describe)\b[\w.]*\.(only|skip|todo)\b/.test(text) && file.endsWith(".test.ts")) wrong.push(`${file}: focused or skipped test`)

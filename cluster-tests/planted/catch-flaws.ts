@@ -36,7 +36,7 @@ function catchByTest(name: string): void {
   if (flaw === undefined) throw new Error(`there is no flaw ${name}`)
   const [file, pattern = "."] = flaw.test
   const report = join(tmpdir(), `belvedere-planted-${process.pid}.json`)
-  const words = ["run", file, "-t", pattern, "--config", "vitest.planted.config.ts", "--reporter", "json", "--outputFile", report]
+  const words = ["run", file, "-t", pattern, "--config", "cluster-tests/planted/vitest.config.ts", "--reporter", "json", "--outputFile", report]
   spawnSync(process.execPath, ["node_modules/vitest/vitest.mjs", ...words], {
     cwd: ROOT, env: { ...process.env, PLANTED_BUG: name }, timeout: 600_000,
   })

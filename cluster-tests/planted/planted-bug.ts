@@ -1,5 +1,5 @@
 // A bug that is planted to test the tests. The program knows nothing of it: under PLANTED_BUG=name one piece of source text is
-// replaced while its file is loaded, by plant.ts for the command line and by vitest.planted.config.ts for tests.
+// replaced while its file is loaded, by plant.ts for the command line and by cluster-tests/planted/vitest.config.ts for tests.
 
 export interface Edit {
   /** From the top of the repository. */

@@ -1,9 +1,9 @@
 import { defineConfig } from "vitest/config"
-import { chosenBug, planted } from "./cluster-tests/planted/planted-bug.ts"
-import { STORE_BUGS } from "./cluster-tests/planted/store-bugs.ts"
-import { VIEW_FLAWS } from "./cluster-tests/planted/view-flaws.ts"
+import { chosenBug, planted } from "./planted-bug.ts"
+import { STORE_BUGS } from "./store-bugs.ts"
+import { VIEW_FLAWS } from "./view-flaws.ts"
 
-// `PLANTED_BUG=name vitest run --config vitest.planted.config.ts FILE`: tests on a program with that bug, up to the first that fails.
+// `PLANTED_BUG=name vitest run --config cluster-tests/planted/vitest.config.ts FILE`: tests on a program with that bug, up to the first that fails.
 const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS])
 const isStruck = (id: string): boolean => id.endsWith(`/${bug.file}`)
 export default defineConfig({
