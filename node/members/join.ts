@@ -62,9 +62,19 @@ export interface Asker {
 }
 
 /** Asks a node, and the one that it names. Never rejects. */
-export async function askToJoin({ config, hostId, network, hasJoined = false }: Asker, target: string): Promise<JoinAnswer> {
+export async function askToJoin(
+  { config, hostId, network, hasJoined = false }: Asker,
+  target: string,
+): Promise<JoinAnswer> {
   const tokens = config.joinRing === false ? 0 : config.tokensPerNode
-  const question = encodeControl(["join", JSON.stringify(describeSelf(config, hostId)), tokens, isFirstSeed(config), config.replace ?? "", hasJoined])
+  const question = encodeControl([
+    "join",
+    JSON.stringify(describeSelf(config, hostId)),
+    tokens,
+    isFirstSeed(config),
+    config.replace ?? "",
+    hasJoined,
+  ])
   let asked = target
   for (let hops = 0; hops < MAX_HOPS; hops++) {
     const answer = await askByAddress(network, asked, config.listenPort, question)
@@ -72,7 +82,10 @@ export async function askToJoin({ config, hostId, network, hasJoined = false }: 
     const [kind, first, second] = answer
     if (kind === "welcome") return welcome(Number(first), String(second))
     if (kind === "refused") return { kind, reason: String(first) }
-    if (kind === "empty") return hops === 0 ? { kind, isFirst: first === true, hostId: String(second) } : { kind: "later", reason: `${asked} has not joined either` }
+    if (kind === "empty")
+      return hops === 0
+        ? { kind, isFirst: first === true, hostId: String(second) }
+        : { kind: "later", reason: `${asked} has not joined either` }
     if (kind !== "redirect") return { kind: "later", reason: String(first) }
     asked = String(first)
   }
@@ -96,7 +109,15 @@ export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
     const node = JSON.parse(String(text)) as NodeDescriptor
     const hasTokenCount = Number.isInteger(tokens) && Number(tokens) >= 0 && Number(tokens) <= MAX_TOKENS
     const isComplete = hasTokenCount && isDescriptor(node)
-    return isComplete ? { node, tokens: Number(tokens), isFirst: isFirst === true, replaced: typeof replaced === "string" ? replaced : "", hasJoined: hasJoined === true } : null
+    return isComplete
+      ? {
+          node,
+          tokens: Number(tokens),
+          isFirst: isFirst === true,
+          replaced: typeof replaced === "string" ? replaced : "",
+          hasJoined: hasJoined === true,
+        }
+      : null
   } catch {
     return null
   }
@@ -147,28 +168,76 @@ export function answerJoins(host: Host): void {
   })
 }
 
-async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {
-  const { self, config, network, metadata, heartbeats, ports, log } = host
-  const { node: asked, tokens, replaced } = question
+/** The members that a join request concerns. */
+interface JoinMatches {
+  /** All members, at their latest known addresses. */
+  readonly nodes: readonly NodeDescriptor[]
+  /** The member with the requester's host id. */
+  readonly known: NodeDescriptor | undefined
+  /** The member that the requester wants to replace. */
+  readonly dead: NodeDescriptor | undefined
+  /** Another member at the requester's address. */
+  readonly rival: NodeDescriptor | undefined
+}
+
+function matchMembers({ self, config, network, metadata }: Host, { node: asked, replaced }: JoinQuestion): JoinMatches {
   // Members are where they were heard last, which the metadata may not know yet.
   const nodes = [...metadata.current().nodes.values()].map((node): NodeDescriptor => {
-    const heard = node.node === self ? { address: config.broadcastAddress, port: config.listenPort } : network.peerAddress(node.node)
+    const heard =
+      node.node === self
+        ? { address: config.broadcastAddress, port: config.listenPort }
+        : network.peerAddress(node.node)
     return heard === null ? node : { ...node, listenAddress: heard.address, listenPort: heard.port }
   })
   const known = nodes.find((node) => node.hostId === asked.hostId)
-  const dead = known !== undefined || replaced === "" ? undefined : nodes.find((node) => node.hostId === replaced || node.listenAddress === replaced || `${node.listenAddress}:${node.listenPort}` === replaced)
-  const rival = nodes.find((node) => node !== dead && (known === undefined || node.lost === undefined) && node.hostId !== asked.hostId && node.listenAddress === asked.listenAddress && node.listenPort === asked.listenPort)
+  const dead =
+    known !== undefined || replaced === ""
+      ? undefined
+      : nodes.find(
+          (node) =>
+            node.hostId === replaced ||
+            node.listenAddress === replaced ||
+            `${node.listenAddress}:${node.listenPort}` === replaced,
+        )
+  const rival = nodes.find(
+    (node) =>
+      node !== dead &&
+      (known === undefined || node.lost === undefined) &&
+      node.hostId !== asked.hostId &&
+      node.listenAddress === asked.listenAddress &&
+      node.listenPort === asked.listenPort,
+  )
+  return { nodes, known, dead, rival }
+}
+
+/** The response of a node that is not the metadata leader. */
+function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, rival }: JoinMatches): ControlMessage {
+  // Without the node whose disk was lost there may never be a leader to refuse the one that has taken its place.
+  const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length
+  if (
+    rival !== undefined &&
+    known === undefined &&
+    !heartbeats.isAlive(rival.node) &&
+    votersUp * 2 <= metadata.voters.length
+  )
+    return ["refused", takenBy(rival)]
+  const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
+  return leader === undefined
+    ? ["later", "no node leads the cluster at the moment"]
+    : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
+}
+
+async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {
+  const { metadata, heartbeats, ports, log } = host
+  const { node: asked, tokens, replaced } = question
+  const matches = matchMembers(host, question)
+  const { nodes, known, dead, rival } = matches
   if (host.admission.refusal !== null) return ["later", "the cluster refuses the data of this seed"]
-  if (!metadata.isLeader) {
-    // Without the node whose disk was lost there may never be a leader to refuse the one that has taken its place.
-    const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length
-    if (rival !== undefined && known === undefined && !heartbeats.isAlive(rival.node) && votersUp * 2 <= metadata.voters.length) return ["refused", takenBy(rival)]
-    const leader = nodes.find(({ node }) => node === metadata.leader && node !== self)
-    return leader === undefined ? ["later", "no node leads the cluster at the moment"] : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
-  }
+  if (!metadata.isLeader) return answerAsFollower(host, matches)
   const tooOld = whyTooOld(metadata.state().schema, asked.featureLevel ?? FEATURE_LEVEL.none)
   if (tooOld !== null) return ["refused", `This node cannot be a member: ${tooOld}`]
-  if (known === undefined && question.hasJoined) return ["refused", "This node has left the cluster, and does not come back with what it had"]
+  if (known === undefined && question.hasJoined)
+    return ["refused", "This node has left the cluster, and does not come back with what it had"]
   if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
   // An earlier attempt to take the same place, whose disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {
@@ -178,30 +247,46 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   if (rival !== undefined && (known === undefined || heartbeats.isAlive(rival.node))) return ["refused", takenBy(rival)]
   if (known !== undefined) {
     const { listenAddress, listenPort, nativeAddress, nativePort } = metadata.current().nodes.get(known.node) ?? known
-    const isThere = listenAddress === asked.listenAddress && listenPort === asked.listenPort && nativeAddress === asked.nativeAddress
+    const isThere =
+      listenAddress === asked.listenAddress && listenPort === asked.listenPort && nativeAddress === asked.nativeAddress
     if (!isThere || nativePort !== asked.nativePort) await metadata.propose({ kind: "addresses", node: asked })
     return ["welcome", known.node, JSON.stringify(metadata.state())]
   }
   const hasData = metadata.state().schema.keyspaces.length > 0
-  if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node)) await metadata.propose({ kind: "remove", node: dead.node })
+  if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node))
+    await metadata.propose({ kind: "remove", node: dead.node })
   else if (replaced !== "" || (hasData && tokens > 0)) return moveIn(host, question, nodes, dead)
   // Nodes of a new cluster come in any order. Later no number is used again.
-  const isWishFree = asked.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === asked.node)
+  const isWishFree =
+    asked.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === asked.node)
   const number = isWishFree ? asked.node : metadata.state().lastNode + 1
-  const node: NodeDescriptor = { ...asked, node: number, state: "normal", tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random) }
+  const node: NodeDescriptor = {
+    ...asked,
+    node: number,
+    state: "normal",
+    tokens: tokens === 0 ? [] : allocateTokens(nodes, tokens, ports.random),
+  }
   await metadata.propose({ kind: "node", node })
   log.info(`${node.listenAddress}:${node.listenPort} state jump to NORMAL`)
   return ["welcome", number, JSON.stringify(metadata.state())]
 }
 
 /** A node that has to be sent data first. */
-async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestion, nodes: readonly NodeDescriptor[], dead: NodeDescriptor | undefined): Promise<ControlMessage> {
+async function moveIn(
+  host: Host,
+  { node: asked, tokens, replaced }: JoinQuestion,
+  nodes: readonly NodeDescriptor[],
+  dead: NodeDescriptor | undefined,
+): Promise<ControlMessage> {
   const { metadata, heartbeats, ports, log } = host
   if (replaced !== "" && dead === undefined) return ["refused", `Cannot replace ${replaced}: there is no such node`]
-  if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0)) return ["refused", `Cannot replace ${replaced}: join_ring differs`]
-  if (dead !== undefined && dead.dataCenter !== asked.dataCenter) return ["refused", `Cannot replace ${replaced}: it is in data centre ${dead.dataCenter}`]
+  if (dead !== undefined && (dead.tokens.length === 0) !== (tokens === 0))
+    return ["refused", `Cannot replace ${replaced}: join_ring differs`]
+  if (dead !== undefined && dead.dataCenter !== asked.dataCenter)
+    return ["refused", `Cannot replace ${replaced}: it is in data centre ${dead.dataCenter}`]
   // It may just have died.
-  if (dead !== undefined && heartbeats.isAlive(dead.node)) return ["later", `${replaced} is up: only a dead node can be replaced`]
+  if (dead !== undefined && heartbeats.isAlive(dead.node))
+    return ["later", `${replaced} is up: only a dead node can be replaced`]
   const state = metadata.state()
   // A replication move would remove a dead node that is given up, so the replacement becomes a part of that move.
   const altering = dead !== undefined && dead.state !== "joining" && isAltering(state) ? state.move : null
@@ -211,16 +296,24 @@ async function moveIn(host: Host, { node: asked, tokens, replaced }: JoinQuestio
   const cleanup = altering === null ? whyNotDuringCleanup(host, dead) : null
   if (cleanup !== null) return ["later", cleanup]
   const isWishFree = asked.node > state.lastNode
-  const node: NodeDescriptor = { ...asked, node: isWishFree ? asked.node : state.lastNode + 1, state: "joining", tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random) }
+  const node: NodeDescriptor = {
+    ...asked,
+    node: isWishFree ? asked.node : state.lastNode + 1,
+    state: "joining",
+    tokens: dead?.tokens ?? allocateTokens(nodes, tokens, ports.random),
+  }
   const move = { kind: dead === undefined ? "join" : "replace", node: node.node, replaced: dead?.node ?? 0 } as const
-  const change: MoveChange = altering === null
-    ? { kind: "beginMove", move, descriptor: node }
-    : { kind: "replaceInMove", move: altering.epoch, replaced: move.replaced, descriptor: node }
+  const change: MoveChange =
+    altering === null
+      ? { kind: "beginMove", move, descriptor: node }
+      : { kind: "replaceInMove", move: altering.epoch, replaced: move.replaced, descriptor: node }
   if (altering !== null && takesPendingRange(state, metadata.current(), change)) {
     return ["later", `ALTER KEYSPACE is streaming ranges of ${replaced} to other nodes: let it finish, or abort it`]
   }
   await metadata.propose(change)
-  log.info(`${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`)
+  log.info(
+    `${node.listenAddress}:${node.listenPort} state jump to ${dead === undefined ? "JOINING" : `REPLACING ${dead.listenAddress}`}`,
+  )
   return ["welcome", node.node, JSON.stringify(metadata.state())]
 }
 
@@ -244,8 +337,9 @@ function isAltering({ move }: MetadataState): boolean {
 function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): string | null {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
   if (outdated !== null) return outdatedMessage(outdated, "Replacing a node during ALTER KEYSPACE")
-  const heir = metadata.state().nodes.find(({ state, tokens }) =>
-    state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
+  const heir = metadata
+    .state()
+    .nodes.find(({ state, tokens }) => state === "joining" && tokens.some((token) => dead.tokens.includes(token)))
   return heir !== undefined && heartbeats.isAlive(heir.node) ? `${heir.listenAddress} is replacing that node` : null
 }
 
@@ -265,6 +359,8 @@ async function giveUp({ metadata }: Host, { node, state, lost }: NodeDescriptor)
 }
 
 function takenBy({ listenAddress, listenPort, hostId }: NodeDescriptor): string {
-  return `A node with address ${listenAddress}:${listenPort} already exists, with host id ${hostId}. Is this that node, with an empty disk? `
-    + `Start it with the data directory it had or, if that is lost, with --replace ${listenAddress}`
+  return (
+    `A node with address ${listenAddress}:${listenPort} already exists, with host id ${hostId}. Is this that node, with an empty disk? ` +
+    `Start it with the data directory it had or, if that is lost, with --replace ${listenAddress}`
+  )
 }

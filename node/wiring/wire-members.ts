@@ -67,70 +67,129 @@ export interface MemberParts {
   purgeLagSeconds(): number
 }
 
+type PresenceParts = Pick<MemberParts, "diskAge" | "peerAges" | "absences" | "storeHealth" | "attendance" | "isPresent">
+type AdmissionParts = Pick<MemberParts, "ownHello" | "peerJudge" | "admission" | "peerChecks">
+
 export function wireMembers(deps: MemberDeps): MemberParts {
-  const { self, ports: { clock, disk, random }, config, log, router, metadata } = deps
-  const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
-  const snapshot = (): Snapshot => metadata.current()
-  const peers = (): number[] => [...snapshot().nodes.keys()].filter((node) => node !== self)
-  const endpointOfNode = (node: number): string | null =>
-    [snapshot().nodes.get(node) ?? []].flat().map(endpointOf)[0] ?? null
-  const isAlive = (node: number): boolean => heartbeats.isAlive(node)
-  const isPresent = (node: number): boolean => (node === self ? storeHealth.canStore : isAlive(node) && heartbeats.canStore(node))
-  const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
-  const peerAges = new PeerAges(file("peer-ages"))
-  const absences = new Absences(file("absences"))
-  const storeHealth = new StoreHealth()
-  const attendance = new Attendance({
-    clock, absences, snapshot, isPresent, isRepairedSince: deps.isRepairedSince,
-    isInService: () => metadata.leader !== 0 && !router.isFenced && storeHealth.canStore,
-  })
+  const { self, log, router, metadata } = deps
+  const { clock } = deps.ports
+  const peers = (): number[] => [...metadata.current().nodes.keys()].filter((node) => node !== self)
+  const wired = (): MemberParts => parts
+  const presence = wirePresence(deps, wired)
+  const { diskAge, peerAges, storeHealth } = presence
   const startedMs = clock.monotonicMs()
-  const onStaleData = (): NodeConfig["onStaleData"] => (clock.monotonicMs() - startedMs < CHOICE_MS ? config.onStaleData : undefined)
-  const ownHello = (): Hello => ({
-    hostId: deps.identity.hostId, endpoint: `${config.broadcastAddress}:${config.listenPort}`, runs: diskAge.runs,
-    history: metadata.history(), hasLeader: metadata.leader !== 0, servedSeconds: attendance.servedSeconds,
-    voters: metadata.voters.length, isKept: onStaleData() === "keep",
-  })
-  const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
-  const admission = new Admission({ self, hostId: deps.identity.hostId, run: diskAge.run.id, metadata, clock, onStaleData, isAlive })
-  // Before the heartbeats, so that the hello is the first message on a new link.
-  const peerChecks = new PeerChecks({
-    router, metadata, judge: peerJudge, ages: peerAges, absences, ownHello,
-    heard: (hello, own) => admission.heard(hello, own), refused: (node) => heartbeats.judge(node),
-    tooOld: (node, reason) => log.warn(`${endpointOfNode(node) ?? `Node ${node}`} is refused: ${reason}`),
-    admittedUnchecked: (node) => {
-      const peer = deps.network.peerAddress(node)
-      if (peer !== null) void askWhetherMember({ ...deps, ...parts }, `${peer.address}:${peer.port}`)
-    },
-  })
-  const clockSkew = new ClockSkew({ router, clock, log, endpointOf: endpointOfNode })
+  const admitting = wireAdmission(deps, presence, startedMs, wired)
+  const { peerChecks } = admitting
+  const clockSkew = new ClockSkew({ router, clock, log, endpointOf: (node) => endpointOfNode(metadata, node) })
   const changed = (node: number, isUp: boolean): void => {
     metadata.peerChanged(node, isUp)
     deps.peerChanged(node, isUp ? "UP" : "DOWN")
   }
   const heartbeats: Heartbeats = new Heartbeats(router, clock, peers, {
-    up: (node) => changed(node, true), down: (node) => changed(node, false), storesAgain: deps.storesAgain,
+    up: (node) => changed(node, true),
+    down: (node) => changed(node, false),
+    storesAgain: deps.storesAgain,
     heard: (node, epoch, pulse) => metadata.heartbeat(node, epoch, pulse),
     timeHeard: (node, micros) => clockSkew.heard(node, micros),
     admits: (message, stamp) => peerChecks.admitsHeartbeat(message, stamp),
     isAdmitted: (node) => peerChecks.isAdmitted(node),
     stamp: () => ({ ...endOf(metadata.state()), run: diskAge.run.id, age: diskAge.own }),
-    canStore: () => storeHealth.canStore, pulse: () => metadata.pulse, hasWork: deps.hasWork,
+    canStore: () => storeHealth.canStore,
+    pulse: () => metadata.pulse,
+    hasWork: deps.hasWork,
   })
-  const featureLevelOf = (node: number): number | null => heartbeats.featureLevelOf(node) ?? peerAges.featureLevelOf(node)
+  const featureLevelOf = (node: number): number | null =>
+    heartbeats.featureLevelOf(node) ?? peerAges.featureLevelOf(node)
   const purgeLagSeconds = (): number => {
     const checkable = peers().filter((node) => featureLevelOf(node) !== FEATURE_LEVEL.none)
     const skews = checkable.flatMap((node) => clockSkew.skewMs(node) ?? [])
-    if (checkable.length > 0 && skews.length === 0 && clock.monotonicMs() - startedMs < UNCHECKED_CLOCK_MS) return Infinity
+    if (checkable.length > 0 && skews.length === 0 && clock.monotonicMs() - startedMs < UNCHECKED_CLOCK_MS)
+      return Infinity
     const seconds = -minOf(skews, 0) / 1000
     return seconds > CLOCK_ERROR_SECONDS ? Math.ceil(seconds) : 0
   }
-  const parts: MemberParts = {
-    heartbeats, diskAge, peerAges, absences, attendance, storeHealth, peerJudge, peerChecks, admission, clockSkew,
-    ownHello, isPresent, featureLevelOf, purgeLagSeconds,
-  }
+  const parts: MemberParts = { ...presence, ...admitting, heartbeats, clockSkew, featureLevelOf, purgeLagSeconds }
   guardAgainstDowngrade(deps)
   return parts
+}
+
+/** Wires the records of how long this node and its peers have been up and able to store writes. */
+function wirePresence(deps: MemberDeps, wired: () => MemberParts): PresenceParts {
+  const { self, config, router, metadata } = deps
+  const { clock, disk, random } = deps.ports
+  const file = (name: string): ReturnType<typeof stateFile> => stateFile(disk, config.dataDirectory, name)
+  const snapshot = (): Snapshot => metadata.current()
+  const isAlive = (node: number): boolean => wired().heartbeats.isAlive(node)
+  const isPresent = (node: number): boolean =>
+    node === self ? storeHealth.canStore : isAlive(node) && wired().heartbeats.canStore(node)
+  const diskAge = new DiskAge({ age: file("age"), runs: file("runs") }, clock, 1 + random.child("run").below(2 ** 31))
+  const peerAges = new PeerAges(file("peer-ages"))
+  const absences = new Absences(file("absences"))
+  const storeHealth = new StoreHealth()
+  const attendance = new Attendance({
+    clock,
+    absences,
+    snapshot,
+    isPresent,
+    isRepairedSince: deps.isRepairedSince,
+    isInService: () => metadata.leader !== 0 && !router.isFenced && storeHealth.canStore,
+  })
+  return { diskAge, peerAges, absences, storeHealth, attendance, isPresent }
+}
+
+/** Wires the handshake in which this node and a peer decide whether to accept each other's data. */
+function wireAdmission(
+  deps: MemberDeps,
+  presence: PresenceParts,
+  startedMs: number,
+  wired: () => MemberParts,
+): AdmissionParts {
+  const { self, config, log, router, metadata } = deps
+  const { clock } = deps.ports
+  const { diskAge, peerAges, absences, attendance, isPresent } = presence
+  const onStaleData = (): NodeConfig["onStaleData"] =>
+    clock.monotonicMs() - startedMs < CHOICE_MS ? config.onStaleData : undefined
+  const ownHello = (): Hello => ({
+    hostId: deps.identity.hostId,
+    endpoint: `${config.broadcastAddress}:${config.listenPort}`,
+    runs: diskAge.runs,
+    history: metadata.history(),
+    hasLeader: metadata.leader !== 0,
+    servedSeconds: attendance.servedSeconds,
+    voters: metadata.voters.length,
+    isKept: onStaleData() === "keep",
+  })
+  const peerJudge = new PeerJudge({ metadata, ages: peerAges, absences, log, isPresent })
+  const admission = new Admission({
+    self,
+    hostId: deps.identity.hostId,
+    run: diskAge.run.id,
+    metadata,
+    clock,
+    onStaleData,
+    isAlive: (node) => wired().heartbeats.isAlive(node),
+  })
+  // Before the heartbeats, so that the hello is the first message on a new link.
+  const peerChecks = new PeerChecks({
+    router,
+    metadata,
+    judge: peerJudge,
+    ages: peerAges,
+    absences,
+    ownHello,
+    heard: (hello, own) => admission.heard(hello, own),
+    refused: (node) => wired().heartbeats.judge(node),
+    tooOld: (node, reason) => log.warn(`${endpointOfNode(metadata, node) ?? `Node ${node}`} is refused: ${reason}`),
+    admittedUnchecked: (node) => {
+      const peer = deps.network.peerAddress(node)
+      if (peer !== null) void askWhetherMember({ ...deps, ...wired() }, `${peer.address}:${peer.port}`)
+    },
+  })
+  return { ownHello, peerJudge, admission, peerChecks }
+}
+
+function endpointOfNode(metadata: MetadataService, node: number): string | null {
+  return [metadata.current().nodes.get(node) ?? []].flat().map(endpointOf)[0] ?? null
 }
 
 function guardAgainstDowngrade({ ports: { disk }, config, identity, metadata, log }: MemberDeps): void {
