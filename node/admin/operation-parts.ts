@@ -5,7 +5,8 @@ import { OperationError } from "./member-operations.ts"
 import type { OperationParts } from "./operations.ts"
 import type { NodeControls } from "./report-parts.ts"
 import { closeBinary, drainNode, modeOf, openBinary } from "../wiring/start-node.ts"
-import { type NodeParts, loadBytes } from "../wiring/wire-node.ts"
+import { loadBytes } from "../wiring/disk-usage.ts"
+import type { NodeParts } from "../wiring/wire-node.ts"
 
 /** REQUIRES: the node has a store with files, not one of the simulator's. */
 export function operationParts(parts: NodeParts): OperationParts {

@@ -1,0 +1,22 @@
+// The ports, settings and identity from which every other part of a node is wired.
+import type { InternalSizes } from "../../data/internal-sizes.ts"
+import type { NodeNetwork } from "../../runtime/network.ts"
+import type { BugLog } from "../support/bug-log.ts"
+import type { NodeConfig } from "../settings/config.ts"
+import type { Identity } from "../support/identity.ts"
+import type { Log } from "../support/log.ts"
+import type { NodePorts } from "../ports.ts"
+import type { NodeActivity } from "../system-tables/system-source.ts"
+
+/** What is there before the node knows the cluster. */
+export interface Base {
+  readonly ports: NodePorts
+  readonly config: NodeConfig
+  readonly log: Log
+  readonly lock: { release(): void }
+  readonly identity: Identity
+  readonly network: NodeNetwork & Partial<NodeActivity["network"]>
+  readonly startedMicros: number
+  readonly bugs: BugLog
+  readonly sizes: InternalSizes
+}

@@ -1,0 +1,88 @@
+// Wires a node's message router, metadata service and membership.
+import { CLOCK_ERROR_SECONDS } from "../../coordinator/repair/digest-exchange.ts"
+import type { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
+import { truncateFirst } from "../../coordinator/cluster/schema-follower.ts"
+import { VoidedTables } from "../../coordinator/cluster/voided-tables.ts"
+import { scheduledTables } from "../../coordinator/repair/repair-schedule.ts"
+import type { RepairRecords } from "../../coordinator/repair/repair-records.ts"
+import { MessageRouter } from "../../coordinator/requests/messages.ts"
+import { WaitingRequests } from "../../coordinator/requests/waiting-requests.ts"
+import type { ViewManager } from "../../coordinator/views/view-manager.ts"
+import { takeAutoSnapshots } from "./auto-snapshot.ts"
+import type { FailurePolicy } from "./failure-policy.ts"
+import { type Membership, writeMembership } from "../members/membership.ts"
+import { type Proposal, logStart } from "../metadata/metadata-entry.ts"
+import { MetadataService } from "../metadata/metadata-service.ts"
+import type { NodeStore } from "../ports.ts"
+import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
+import { LogFile } from "../raft/log-file.ts"
+import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
+import { type MemberDeps, type MemberParts, wireMembers } from "./wire-members.ts"
+import type { Base } from "./base.ts"
+
+/** The cluster as this node knows it. */
+export interface ClusterParts extends MemberParts {
+  readonly self: number
+  readonly router: MessageRouter
+  readonly metadata: MetadataService
+  readonly voided: VoidedTables
+  readonly waiting: WaitingRequests
+}
+
+/** The parts that are wired after the cluster, and that its callbacks use. */
+interface LaterParts {
+  readonly store: NodeStore
+  readonly views: ViewManager
+  readonly repairRecords: RepairRecords
+  readonly purgeGuard: PurgeGuard | null
+}
+
+export function wireCluster(
+  base: Base,
+  { self, state, unfinished }: Membership,
+  failures: FailurePolicy,
+  wired: () => LaterParts,
+  peerChanged: MemberDeps["peerChanged"],
+): ClusterParts {
+  const { ports, config, log, identity, network, bugs } = base
+  const { clock, disk, random } = ports
+  const router: MessageRouter = new MessageRouter(network, () => metadata.current().epoch, bugs.report)
+  const voided = new VoidedTables()
+  const waiting = new WaitingRequests(clock)
+  const save = (next: MetadataState): Promise<void> =>
+    writeMembership(disk, config.dataDirectory, { self, state: next })
+  const metadata: MetadataService = new MetadataService({
+    state,
+    ...(unfinished === undefined ? {} : { unfinished }),
+    log: LogFile.open<Proposal>(disk, config.dataDirectory, logStart(unfinished ?? state)),
+    run: identity.incarnation,
+    router,
+    clock,
+    random,
+    system: systemKeyspaces(),
+    isAlive: (node) => members.heartbeats.isAlive(node),
+    failed: failures.metadataFailed,
+    save,
+    featureLevelOf: (node) => members.featureLevelOf(node),
+    voidData: async (next, snapshot, previous) => {
+      const { store } = wired()
+      if (config.autoSnapshot && store.operations !== undefined)
+        await takeAutoSnapshots(store.operations, metadata.state(), next, clock.nowMicros(), log)
+      await truncateFirst(store, voided, snapshot, previous, () => save(next))
+    },
+  })
+  const members = wireMembers({
+    ...base,
+    self,
+    router,
+    metadata,
+    peerChanged,
+    storesAgain: (node) => wired().purgeGuard?.nodeUp(node),
+    hasWork: () => metadata.isUnsettled || wired().views.pending > 0,
+    isRepairedSince: (seconds) =>
+      scheduledTables(metadata.current()).every(
+        ({ id }) => wired().repairRecords.knownBefore(id) + CLOCK_ERROR_SECONDS >= seconds,
+      ),
+  })
+  return { ...members, self, router, metadata, voided, waiting }
+}

@@ -1,0 +1,198 @@
+// Wires the request path on top of the cluster and the store: the coordinator, repairs, streaming and statements.
+import { compileStatement } from "../../cql/compile.ts"
+import type { ProtocolServer } from "../../cql/protocol/server.ts"
+import type { RequestHandler } from "../../cql/request.ts"
+import { Mover } from "../../coordinator/moves/mover.ts"
+import { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
+import { type CoordinatorTimeouts, DEFAULT_TIMEOUTS } from "../../coordinator/requests/coordinator-deps.ts"
+import type { StatementExecutor } from "../../coordinator/statements/execute.ts"
+import { snapshotBeforeCleanup } from "./auto-snapshot.ts"
+import { DEFAULTS, settingRows } from "../settings/config.ts"
+import type { Logins } from "../security/logins.ts"
+import { stateFile } from "../support/state-file.ts"
+import { maxMutationBytes } from "../settings/storage-settings.ts"
+import { createVirtualTables } from "../system-tables/create-virtual-tables.ts"
+import type { NodeActivity, SystemSource } from "../system-tables/system-source.ts"
+import { type RepairingParts, wireRepairs } from "./wire-repairs.ts"
+import type { Base } from "./base.ts"
+import { diskSpaceOf } from "./disk-usage.ts"
+import type { ClusterParts } from "./wire-cluster.ts"
+import type { StorageParts } from "./wire-storage.ts"
+import { type ViewWorkParts, wireViewWork } from "./wire-views.ts"
+import { functionContext, wireExecutor, wireLogins, wireProtocol } from "./wire-statements.ts"
+
+export interface RequestParts extends RepairingParts, ViewWorkParts {
+  readonly coordinator: NodeCoordinator
+  readonly mover: Mover
+  readonly executor: StatementExecutor
+  /** What clients talk to. */
+  readonly handler: RequestHandler
+  readonly protocol: ProtocolServer
+  readonly system: SystemSource
+  /** They may change while the node runs. */
+  readonly timeouts: Timeouts
+  /** Null: nobody logs in. */
+  readonly logins: Logins | null
+}
+
+export type Timeouts = { -readonly [K in keyof CoordinatorTimeouts]: CoordinatorTimeouts[K] }
+
+export function wireRequests(base: Base, cluster: ClusterParts, storage: StorageParts): RequestParts {
+  const { store, local } = storage
+  const { self, router, metadata, waiting, heartbeats } = cluster
+  const { ports, config, bugs, sizes } = base
+  const { clock, random } = ports
+  const { operations } = store
+  const activity = nodeActivity(base, cluster, storage, () => executor)
+  const system: SystemSource = {
+    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion,
+    snapshot: () => metadata.current(),
+    self,
+    liveness: heartbeats,
+    generation: Math.floor(base.startedMicros / 1e6),
+    activityLog: () => executor.activity,
+    settings: () =>
+      settingRows({
+        ...config,
+        timeouts,
+        storage: { ...config.storage, compactionThroughputBytes: operations?.compactor.limitBytes ?? null },
+      }),
+    clients: () => protocol.clients(),
+    stats: (table) => store.stats(table),
+    compactions: () => store.compactions?.() ?? [],
+    activity,
+    views: () => viewParts,
+  }
+  const timeouts = { ...(config.timeouts ?? DEFAULT_TIMEOUTS) }
+  const coordinator = wireCoordinator(base, cluster, storage, system, timeouts)
+  const repairing = wireRepairs({
+    self,
+    store: local,
+    records: storage.repairRecords,
+    router,
+    metadata,
+    liveness: heartbeats,
+    waiting,
+    clock,
+    random: random.child("repair"),
+    reportBug: bugs.report,
+    coordinator,
+    config,
+    sizes,
+    files: operations ?? null,
+    compile: (text) => compileStatement(text, metadata.current().schema, null, functions),
+    log: (line) => base.log.info(line),
+  })
+  const mover = wireMover(base, cluster, storage, coordinator)
+  const viewParts = wireViewWork(base, cluster, storage, coordinator)
+  const functions = functionContext(base)
+  const logins = wireLogins(base, cluster)
+  const executor = wireExecutor(base, cluster, { coordinator, viewParts, functions, logins })
+  const { handler, protocol } = wireProtocol(base, cluster, { executor, store, functions, logins })
+  return { coordinator, mover, ...viewParts, ...repairing, executor, handler, protocol, logins, system, timeouts }
+}
+
+/** The sources of the node's statistics, for virtual tables and metrics. */
+function nodeActivity(
+  { ports: { jobs }, network }: Base,
+  { waiting }: ClusterParts,
+  storage: StorageParts,
+  executor: () => StatementExecutor,
+): NodeActivity | null {
+  const { store, local, views, hints } = storage
+  const { operations } = store
+  // A simulation has no threads and sockets to count.
+  const hasFigures = operations !== undefined && jobs.figures !== undefined && network.linkFigures !== undefined
+  return !hasFigures
+    ? null
+    : {
+        storage: operations,
+        jobs: jobs as NodeActivity["jobs"],
+        network: network as NodeActivity["network"],
+        hints,
+        views,
+        waiting,
+        local,
+        statements: () => executor().figures,
+        requests: () => executor().latencies,
+        batchSizes: () => executor().batchSizes,
+      }
+}
+
+function wireCoordinator(
+  base: Base,
+  cluster: ClusterParts,
+  storage: StorageParts,
+  system: SystemSource,
+  timeouts: Timeouts,
+): NodeCoordinator {
+  const { local, views, hints } = storage
+  const { self, router, metadata, voided, waiting, heartbeats } = cluster
+  const { ports, config, bugs, sizes } = base
+  const { clock, random } = ports
+  return new NodeCoordinator({
+    self,
+    store: local,
+    router,
+    metadata,
+    liveness: heartbeats,
+    clock,
+    random: random.child("coordinator"),
+    hints,
+    voided,
+    waiting,
+    derive: views.derive,
+    virtualTables: createVirtualTables(system),
+    viewWaits: views.synchronous,
+    timeouts,
+    changes: storage.changes,
+    maxMutationBytes: maxMutationBytes(config.storage),
+    reportBug: bugs.report,
+    bulk: { bytesPerSecond: config.storage.streamThroughputBytes, operations: () => local.operations() },
+    writesSettled: () => local.writesSettled(),
+    sizes,
+    figureSizes: config.figureSizes,
+    syncsBeforeAck: config.storage.commitlogSync !== "periodic",
+    ...(config.maxUnansweredBytes === undefined ? {} : { maxUnansweredBytes: config.maxUnansweredBytes }),
+    ...(config.maxHeldAnswerBytes === undefined ? {} : { maxHeldAnswerBytes: config.maxHeldAnswerBytes }),
+  })
+}
+
+function wireMover(base: Base, cluster: ClusterParts, storage: StorageParts, coordinator: NodeCoordinator): Mover {
+  const { store, local, views, hints } = storage
+  const { self, metadata, heartbeats } = cluster
+  const {
+    ports: { clock, disk },
+    config,
+    sizes,
+  } = base
+  const { operations } = store
+  return new Mover({
+    self,
+    metadata,
+    liveness: heartbeats,
+    clock,
+    maxMutationBytes: maxMutationBytes(config.storage),
+    log: (line) => base.log.info(line),
+    readFrom: (command, nodes, sink) => coordinator.readFrom(command, nodes, sink),
+    writesSettled: () => local.writesSettled(),
+    beginCopy: () => coordinator.beginCopy(),
+    files: operations ?? null,
+    durable: () => new Promise((resolve) => store.onDurable(store.lastPosition(), resolve)),
+    checkpoint: stateFile(disk, config.dataDirectory, "copied"),
+    rebuilding: stateFile(disk, config.dataDirectory, "rebuilding"),
+    diskSpace: () => diskSpaceOf(base, metadata, store),
+    isLeader: () => metadata.isLeader,
+    needsLeaver: () => metadata.needsLeaver,
+    cleanUp: async (table, owned) => operations?.cleanUp(table, owned),
+    autoSnapshot: async (table, name) => {
+      if (config.autoSnapshot && operations !== undefined)
+        await snapshotBeforeCleanup(operations, metadata.current().schema, table, name)
+    },
+    sizes,
+    owesViews: () => views.pending > 0,
+    owes: async () =>
+      [...metadata.current().nodes.keys()].some((node) => heartbeats.isAlive(node) && hints.pendingBytes(node) > 0) ||
+      coordinator.keepsBatches(),
+  })
+}

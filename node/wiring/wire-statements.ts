@@ -1,0 +1,145 @@
+// Wires what serves a client's statements: logins, the statement executor and the native protocol server.
+import { compileStatement } from "../../cql/compile.ts"
+import type { FunctionContext } from "../../cql/functions/context.ts"
+import { type ProtocolServer, createProtocolServer } from "../../cql/protocol/server.ts"
+import type { RequestHandler } from "../../cql/request.ts"
+import { ScriptSandbox } from "../../cql/scripts/sandbox.ts"
+import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
+import { blockFor } from "../../coordinator/cluster/consistency.ts"
+import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
+import { StatementExecutor } from "../../coordinator/statements/execute.ts"
+import { NewestSchema } from "../../coordinator/statements/newest-schema.ts"
+import { loadJavaParser } from "../../runtime/real/java-parser.ts"
+import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
+import { Logins } from "../security/logins.ts"
+import { rateLimited } from "../security/rate-limit.ts"
+import type { NodeStore } from "../ports.ts"
+import { OPEN } from "../settings/security-settings.ts"
+import type { Base } from "./base.ts"
+import type { ClusterParts } from "./wire-cluster.ts"
+import type { ViewWorkParts } from "./wire-views.ts"
+
+/** The parts that the statement executor is built on. */
+interface ExecutorParts {
+  readonly coordinator: NodeCoordinator
+  readonly viewParts: ViewWorkParts
+  readonly functions: FunctionContext
+  readonly logins: Logins | null
+}
+
+/** The parts that the protocol server is built on. */
+interface ProtocolParts extends Pick<ExecutorParts, "functions" | "logins"> {
+  readonly executor: StatementExecutor
+  readonly store: NodeStore
+}
+
+/** Returns null if authentication is off. */
+export function wireLogins(base: Base, { metadata }: ClusterParts): Logins | null {
+  const { ports, config } = base
+  const { clock, random } = ports
+  const { security = OPEN } = config
+  return security.hasLogins
+    ? new Logins({
+        metadata,
+        clock,
+        jobs: ports.passwordJobs,
+        random: random.child("logins"),
+        log: base.log,
+        settings: security,
+        ...(ports.audit === undefined ? {} : { audit: ports.audit.record }),
+      })
+    : null
+}
+
+export function wireExecutor(base: Base, cluster: ClusterParts, parts: ExecutorParts): StatementExecutor {
+  const { coordinator, viewParts, functions, logins } = parts
+  const { self, metadata, heartbeats } = cluster
+  const { ports, config, bugs } = base
+  const { clock, random } = ports
+  const { security = OPEN } = config
+  const executor = new StatementExecutor({
+    viewJobs: viewParts.viewJobs,
+    viewPressure: viewParts.viewPressure,
+    tightDisks: heartbeats.tightDisks,
+    self,
+    coordinator,
+    metadata,
+    clock,
+    random,
+    reportBug: bugs.report,
+    compile: (text, schema, keyspace, hidesMasked) => compileStatement(text, schema, keyspace, functions, hidesMasked),
+    ...(functions.scripts === undefined ? {} : { scripts: functions.scripts }),
+    ...(config.guardrails === undefined ? {} : { guardrails: config.guardrails }),
+    ...(logins === null
+      ? {}
+      : {
+          logins: {
+            hasPermissions: security.hasPermissions,
+            hashPassword: logins.hashPassword,
+            dataCenter: config.dataCenter,
+            network: security,
+          },
+        }),
+  })
+  if (security.auditCategories.length > 0) executor.audit = ports.audit?.record ?? null
+  executor.activity.resize(config.activityLogSize ?? 0)
+  if (config.slowQueryMs !== undefined) executor.latencies.slow.thresholdMs = config.slowQueryMs
+  return executor
+}
+
+export function wireProtocol(
+  base: Base,
+  { metadata, heartbeats }: ClusterParts,
+  parts: ProtocolParts,
+): { readonly handler: RequestHandler; readonly protocol: ProtocolServer } {
+  const { executor, store, functions, logins } = parts
+  const { config, bugs } = base
+  const { clock } = base.ports
+  const { security = OPEN } = config
+  const newest = rateLimited(
+    new NewestSchema(executor, metadata, heartbeats.rest.stir),
+    security.maxRequestsPerSecond,
+    clock,
+  )
+  const handler =
+    base.ports.faultyHandler?.({
+      handler: newest,
+      clock,
+      compile: (text, keyspace) => compileStatement(text, metadata.current().schema, keyspace, functions),
+      prepared: () => executor.preparedStatements(),
+      blockFor: (consistency, keyspace) =>
+        blockFor(consistency, metadata.current().replication(keyspace), config.dataCenter),
+    }) ?? newest
+  const protocol = createProtocolServer({
+    handler,
+    atTurnEnd: (fn) => clock.atTurnEnd(fn),
+    beforeWrite: () => store.writeOut(),
+    hasUnwritten: () => store.hasUnwritten?.() === true,
+    reportBug: bugs.report,
+    authenticator: logins,
+    maxFrameSize: security.maxFrameBytes,
+    maxTotalBytes: security.maxBytesInFlight,
+    maxConnections: security.maxConnections,
+    maxConnectionsPerAddress: security.maxConnectionsPerAddress,
+    overLimit: (line) => base.log.warn(line),
+  })
+  return { handler, protocol }
+}
+
+/** What statements ask of the outside world. QuickJS is loaded when the first function of a user's is called. */
+export function functionContext({ ports: { clock, random }, config, sizes }: Base): FunctionContext {
+  const { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } = config
+  const nowMicros = (): number => clock.nowMicros()
+  const context = {
+    nowMicros,
+    hasColumnMasks,
+    hasViewExtensions,
+    sizes,
+    randomBytes: (count: number) => random.bytes(count),
+  }
+  if (userDefinedFunctions === null) return context
+  // A microtask, so that a conditional update that resumes later in the same turn has its own budget for functions.
+  const atTurnEnd = (fn: () => void): void => void Promise.resolve().then(fn)
+  const sandbox = { load: loadQuickJs, loadJavaParser, nowMicros, atTurnEnd, limits: userDefinedFunctions }
+  return { ...context, scripts: new ScriptSandbox(sandbox) }
+}

@@ -1,0 +1,211 @@
+// Opens a node's store, and wires the parts that follow its writes: the view manager, hints and the change log.
+import { PurgeGuard } from "../../coordinator/repair/purge-guard.ts"
+import type { Pace } from "../../coordinator/requests/backlog-pace.ts"
+import { followSchema, storedTables } from "../../coordinator/cluster/schema-follower.ts"
+import { StorageGuardrails } from "../../coordinator/guardrails/storage-guardrails.ts"
+import { Hints } from "../../coordinator/hints/hints.ts"
+import { RepairRecords } from "../../coordinator/repair/repair-records.ts"
+import { TimedStore } from "../../coordinator/requests/timed-store.ts"
+import { refreshedAt } from "../../coordinator/views/state/view-state.ts"
+import { ViewManager } from "../../coordinator/views/view-manager.ts"
+import type { CompactionRecord, LocalStore, StoreEvents } from "../../data/local-store.ts"
+import type { TableId } from "../../data/schema.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { storeSizes } from "../../storage/tables/store-options.ts"
+import { ChangeLog } from "../cdc/change-log.ts"
+import type { FailurePolicy } from "./failure-policy.ts"
+import type { NodeStore } from "../ports.ts"
+import { stateFile } from "../support/state-file.ts"
+import { storeOptionsOf } from "../settings/storage-settings.ts"
+import { repairsFile } from "./repairs-file.ts"
+import { historyMutation } from "../system-tables/compaction-history.ts"
+import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
+import type { Base } from "./base.ts"
+import type { ClusterParts } from "./wire-cluster.ts"
+
+export interface StorageParts {
+  readonly failures: FailurePolicy
+  readonly store: NodeStore
+  /** The same store, with its work counted: for everything that requests do. */
+  readonly local: TimedStore
+  readonly views: ViewManager
+  readonly hints: Hints
+  readonly changes: ChangeLog
+  readonly pace: Pace
+  readonly guardrails: StorageGuardrails
+  readonly repairRecords: RepairRecords
+  /** Null without repairs that come by themselves: nothing would end its hold. */
+  readonly purgeGuard: PurgeGuard | null
+}
+
+/** The parts that the store reports to or consults, from the replay of its log onwards. */
+type StoreListeners = Pick<StorageParts, "failures" | "views" | "repairRecords" | "purgeGuard" | "guardrails">
+
+export async function wireStorage(
+  base: Base,
+  cluster: ClusterParts,
+  failures: FailurePolicy,
+  pace: Pace,
+): Promise<StorageParts> {
+  const { self, router, metadata, voided, storeHealth } = cluster
+  const { ports, config, log } = base
+  const { clock, disk } = ports
+  const views = wireViewManager(base, cluster, pace, () => local)
+  const repairRecords = new RepairRecords({
+    self,
+    router,
+    metadata,
+    clock,
+    ...repairsFile(disk, config.dataDirectory, log),
+  })
+  const purgeGuard =
+    config.autoRepair === false
+      ? null
+      : new PurgeGuard({
+          metadata,
+          liveness: { isAlive: cluster.isPresent },
+          clock,
+          records: repairRecords,
+          isAway: (node) => cluster.peerJudge.isAway(node),
+        })
+  const guardrails = new StorageGuardrails(config.guardrails ?? {}, log)
+  let isOpen = false
+  const listeners = { failures, views, repairRecords, purgeGuard, guardrails }
+  const store: NodeStore = await openNodeStore(base, cluster, listeners, {
+    compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
+    logFailed: (error) => {
+      // Damage that a start ignores is reported before the store is open.
+      if (isOpen) storeHealth.refused(store.lastPosition())
+      failures.logFailed(error)
+    },
+  })
+  isOpen = true
+  // Before anybody else follows the metadata: later subscribers find the tables changed.
+  followSchema(metadata, store, voided)
+  const local: TimedStore = new TimedStore(store, clock, router.tracing, (id) =>
+    metadata.current().schema.tableById(id),
+  )
+  const hints = wireHints(base, cluster, failures, pace)
+  const changes = new ChangeLog({
+    disk,
+    clock,
+    metadata,
+    log,
+    dataDirectory: config.dataDirectory,
+    settings: config.storage,
+  })
+  return { failures, store, changes, local, views, hints, pace, guardrails, repairRecords, purgeGuard }
+}
+
+/** `ownEvents` are the handlers that use the store itself, which exists only once the promise resolves. */
+function openNodeStore(
+  base: Base,
+  cluster: ClusterParts,
+  listeners: StoreListeners,
+  ownEvents: Required<Pick<StoreEvents, "compacted" | "logFailed">>,
+): Promise<NodeStore> {
+  const { failures, views, repairRecords, purgeGuard, guardrails } = listeners
+  const { metadata } = cluster
+  const { ports, config, log, identity } = base
+  const { clock, disk, jobs } = ports
+  return ports.openStore({
+    disk,
+    clock,
+    jobs,
+    directory: `${config.dataDirectory}/data`,
+    hostId: identity.hostId,
+    clusterName: config.clusterName,
+    options: {
+      tables: storedTables(metadata.current()),
+      nextTableId: metadata.state().schema.nextTableId,
+      memtableSpaceBytes: config.memtableSpaceBytes,
+      partitionLimits: guardrails.partitionLimits,
+      ...storeOptionsOf(config.storage),
+      ...storeSizes(base.sizes),
+    },
+    events: {
+      obligation: (bytes, position) => views.obligation(bytes, position),
+      owed: (table) => views.owed(table),
+      repairedBefore: (table) => repairRecords.knownBefore(table),
+      refreshedAt: (view) => refreshedAt(metadata.current(), view),
+      writesSlowed: ({ keyspace, name }, behind) =>
+        log.warn(`Writes to ${keyspace}.${name} are slowed: compaction is ${behind} SSTables behind`),
+      largePartition: (table, path, partition) => guardrails.largePartition(table, path, partition),
+      purgeableBefore: (table) =>
+        Math.min(purgeGuard?.purgeableBefore(table) ?? Infinity, purgeableByClocks(base, cluster, table)),
+      failed: failures.backgroundFailed,
+      diskFailed: failures.diskFailed,
+      ...ownEvents,
+    },
+  })
+}
+
+function wireViewManager(base: Base, cluster: ClusterParts, pace: Pace, store: () => LocalStore): ViewManager {
+  const { self, router, metadata, voided, waiting, heartbeats } = cluster
+  const { ports, config, log, identity, bugs } = base
+  const { clock, disk } = ports
+  return new ViewManager({
+    maxSegments: Math.ceil(config.storage.maxViewBacklogBytes / config.storage.commitlogSegmentSizeBytes),
+    dirtyFile: stateFile(disk, config.dataDirectory, "dirty"),
+    buildFile: stateFile(disk, config.dataDirectory, "view-builds"),
+    pace,
+    self,
+    incarnation: identity.incarnation,
+    router,
+    metadata,
+    liveness: heartbeats,
+    clock,
+    voided,
+    waiting,
+    store,
+    log: (line) => log.info(line),
+    reportBug: bugs.report,
+    sizes: base.sizes,
+    ...(config.maxOwedViewEntries === undefined ? {} : { maxOpen: config.maxOwedViewEntries }),
+  })
+}
+
+function wireHints(base: Base, { metadata, heartbeats }: ClusterParts, failures: FailurePolicy, pace: Pace): Hints {
+  const { ports, config, log } = base
+  const { clock, disk } = ports
+  return new Hints({
+    disk,
+    clock,
+    directory: `${config.dataDirectory}/hints`,
+    metadata,
+    liveness: heartbeats,
+    log: (line) => log.warn(line),
+    diskFailed: failures.diskFailed,
+    pace,
+    maxWindowMs: config.storage.maxHintWindowMs,
+    maxBytesPerPeer: config.storage.maxHintsBytesPerHost || Infinity,
+    syncsBeforeAck: config.storage.commitlogSync !== "periodic",
+    sizes: base.sizes,
+  })
+}
+
+/** A clock that is ahead must not shorten gc_grace_seconds: the grace is counted by the slowest clock of the cluster. */
+function purgeableByClocks(
+  { ports: { clock } }: Base,
+  { metadata, purgeLagSeconds }: ClusterParts,
+  id: TableId,
+): number {
+  const lagSeconds = purgeLagSeconds()
+  const table = metadata.current().schema.tableById(id)
+  if (lagSeconds === 0 || table === null) return Infinity
+  return Math.max(0, Math.floor(clock.nowMicros() / 1e6) - lagSeconds - table.options.gcGraceSeconds)
+}
+
+function recordCompaction(store: LocalStore, record: CompactionRecord, nowMicros: number): void {
+  const table = systemKeyspaces()
+    .find(({ name }) => name === "system")
+    ?.tables.get("compaction_history")
+  const mutation = table === undefined ? null : historyMutation(table, record, nowMicros)
+  if (mutation === null) return
+  void Promise.resolve()
+    .then(() => store.apply(mutation, "client", null))
+    .catch((error: unknown) => {
+      // A log that has failed, a full disk: the compaction was worth more than the note of it.
+      if (kindOfError(error) === "sharedState") throw error
+    })
+}

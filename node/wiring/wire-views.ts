@@ -1,0 +1,86 @@
+// Wires the background work on views: scrubs, dirty ranges, view jobs and back-pressure.
+import { DirtyWork } from "../../coordinator/views/jobs/dirty-work.ts"
+import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
+import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
+import { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
+import { ViewPressure } from "../../coordinator/views/scrub/pressure.ts"
+import { kindOfError } from "../../runtime/bugs.ts"
+import { readStateFile, stateFile, writeStateFile } from "../support/state-file.ts"
+import type { Base } from "./base.ts"
+import type { ClusterParts } from "./wire-cluster.ts"
+import type { StorageParts } from "./wire-storage.ts"
+
+/** In the data directory: how far scrubs of views have come. */
+const SCRUB_FILE = "scrub"
+
+/** What looks after views in the background. */
+export interface ViewWorkParts {
+  readonly scrubber: Scrubber
+  readonly dirtyWork: DirtyWork
+  readonly viewJobs: ViewJobs
+  readonly viewPressure: ViewPressure
+}
+
+export function wireViewWork(
+  base: Base,
+  cluster: ClusterParts,
+  { local, views, pace }: StorageParts,
+  coordinator: NodeCoordinator,
+): ViewWorkParts {
+  const { self, router, metadata, voided, heartbeats } = cluster
+  const {
+    ports: { clock, disk },
+    config,
+    identity: { incarnation },
+    bugs,
+  } = base
+  const shared = {
+    self,
+    incarnation,
+    metadata,
+    liveness: heartbeats,
+    clock,
+    views,
+    log: (line: string) => base.log.info(line),
+    reportBug: bugs.report,
+  }
+  const scrubber = new Scrubber({
+    ...shared,
+    router,
+    voided,
+    store: () => local,
+    read: coordinator.read.bind(coordinator),
+    file: scrubFile(base),
+    pace,
+    owes: () => views.pending > 0,
+    sizes: base.sizes,
+  })
+  const file = stateFile(disk, config.dataDirectory, "view-jobs")
+  const maxPending = config.storage.maxPendingViewUpdates
+  return {
+    scrubber,
+    dirtyWork: new DirtyWork({ ...shared, scrubs: scrubber.dirty }),
+    viewJobs: new ViewJobs({ ...shared, store: local, scrubber, file, isLeader: () => metadata.isLeader }),
+    viewPressure: new ViewPressure({
+      ...shared,
+      messages: scrubber.messages,
+      pending: () => views.pressing,
+      maxPending,
+    }),
+  }
+}
+
+function scrubFile({ ports: { disk }, config: { dataDirectory }, log }: Base): ScrubFile {
+  return {
+    read: () => {
+      try {
+        return (readStateFile(disk, `${dataDirectory}/${SCRUB_FILE}`) ?? {}) as Record<string, ScrubRecord>
+      } catch (error) {
+        if (kindOfError(error) === "sharedState") throw error
+        log.warn(`Scrubs of views begin from the start: ${String(error)}`)
+        return {}
+      }
+    },
+    write: (records) => writeStateFile(disk, dataDirectory, SCRUB_FILE, records),
+  }
+}
