@@ -8,7 +8,7 @@ import type { SegmentHold, StoreEvents } from "../data/local-store.ts"
 import type { TableId } from "../data/schema.ts"
 import { RECORD_KIND } from "./log/commit-log-format.ts"
 import { replayCommitLog } from "./log/commit-log-replay.ts"
-import { scanCommitLog } from "./log/commit-log-scan.ts"
+import { type ScannedLog, scanCommitLog } from "./log/commit-log-scan.ts"
 import { CommitLog } from "./log/commit-log.ts"
 import { DataDirectory, sstablePath } from "./directory/data-directory.ts"
 import { CorruptFileError, UnknownTableError } from "./directory/errors.ts"
@@ -23,6 +23,7 @@ import { DEFAULT_STORE_OPTIONS, type StoreOptions } from "./tables/store-options
 import { SSTable } from "./sstable/sstable.ts"
 import { Store } from "./store.ts"
 import { TableFiles, withoutTable } from "./tables/table-files.ts"
+import type { StoreState } from "./tables/store-state.ts"
 import { TableStore } from "./tables/table-store.ts"
 
 export interface StoreParts {
@@ -62,22 +63,27 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     await syncDirectory(disk, directory.tablesPath)
     const goesOnWithout = options.diskFailurePolicy === "best_effort" || options.diskFailurePolicy === "ignore"
     openSSTables(directory, manifest, tables, cache, pace, goesOnWithout ? (error) => events.diskFailed?.(error) : null)
-    const ignoreDamage = options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
+    const ignoreDamage =
+      options.commitFailurePolicy === "ignore" ? (error: Error): void => events.logFailed?.(error) : null
     const scanned = await scanCommitLog(disk, directory.commitLogPath, manifest.state.durableSegment, ignoreDamage)
-    // Segments that a power loss took must not come back as new ones: the manifest may speak of them.
-    const nextSegment = manifest.state.tables.reduce((next, { replayFrom }) => Math.max(next, replayFrom.segment + 1), scanned.nextSegment)
-    const log = new CommitLog(disk, clock, directory.commitLogPath, scanned.segments.map(({ id }) => id), nextSegment, {
-      segmentBytes: options.commitlogSegmentBytes,
-      totalBytes: options.commitlogTotalBytes,
-      sync: options.commitlogSync,
-      syncPeriodMs: options.commitlogSyncPeriodMs,
-      groupWindowMs: options.commitlogSyncGroupWindowMs,
-      ignoreFailures: options.commitFailurePolicy === "ignore",
-      onSegment: () => clock.atTurnEnd(() => files.shortenLog()),
-      onFailure: (error) => events.logFailed?.(error),
-    })
-    const state = { disk, clock, jobs, createVectorGraph, events, options, directory, manifest, log, tables, space, tombstoneSpace, cache, pace }
-    const files = new TableFiles(state)
+    const log = openCommitLog({ disk, clock, events, options, directory, manifest }, scanned, () => files.shortenLog())
+    const state = {
+      disk,
+      clock,
+      jobs,
+      createVectorGraph,
+      events,
+      options,
+      directory,
+      manifest,
+      log,
+      tables,
+      space,
+      tombstoneSpace,
+      cache,
+      pace,
+    }
+    const files: TableFiles = new TableFiles(state)
     const owed = new Map<number, SegmentHold>()
     await replayCommitLog(disk, scanned, {
       mutation(bytes, at, position, kind) {
@@ -99,8 +105,50 @@ export async function openStore(parts: StoreParts): Promise<Store> {
   }
 }
 
+/** Opens the log for appending after the scanned segments. `shortenLog` runs after each new segment. */
+function openCommitLog(
+  {
+    disk,
+    clock,
+    events,
+    options,
+    directory,
+    manifest,
+  }: Pick<StoreState, "disk" | "clock" | "events" | "options" | "directory" | "manifest">,
+  scanned: ScannedLog,
+  shortenLog: () => void,
+): CommitLog {
+  // Segments that a power loss took must not come back as new ones: the manifest may speak of them.
+  const nextSegment = manifest.state.tables.reduce(
+    (next, { replayFrom }) => Math.max(next, replayFrom.segment + 1),
+    scanned.nextSegment,
+  )
+  return new CommitLog(
+    disk,
+    clock,
+    directory.commitLogPath,
+    scanned.segments.map(({ id }) => id),
+    nextSegment,
+    {
+      segmentBytes: options.commitlogSegmentBytes,
+      totalBytes: options.commitlogTotalBytes,
+      sync: options.commitlogSync,
+      syncPeriodMs: options.commitlogSyncPeriodMs,
+      groupWindowMs: options.commitlogSyncGroupWindowMs,
+      ignoreFailures: options.commitFailurePolicy === "ignore",
+      onSegment: () => clock.atTurnEnd(() => shortenLog()),
+      onFailure: (error) => events.logFailed?.(error),
+    },
+  )
+}
+
 /** Takes tables that were dropped while this node was down out of the manifest. Throws UnknownTableError for those that never were. */
-async function forgetDropped(manifest: Manifest, tables: ReadonlyMap<TableId, TableStore>, wasDropped: (id: TableId) => boolean, path: string): Promise<void> {
+async function forgetDropped(
+  manifest: Manifest,
+  tables: ReadonlyMap<TableId, TableStore>,
+  wasDropped: (id: TableId) => boolean,
+  path: string,
+): Promise<void> {
   const gone = manifest.state.tables.filter(({ id }) => !tables.has(id))
   for (const { id } of gone) if (!wasDropped(id)) throw new UnknownTableError(id, path)
   if (gone.length > 0) await manifest.commit((state) => gone.reduce((left, { id }) => withoutTable(left, id), state))
@@ -110,7 +158,11 @@ async function forgetDropped(manifest: Manifest, tables: ReadonlyMap<TableId, Ta
  * Files that a crash left and that no manifest names: of unfinished flushes and compactions, and of dropped tables. None of them does
  * harm: what the disk keeps is reported, and the next start tries again.
  */
-function removeOrphans({ disk, tablesPath }: DataDirectory, manifest: Manifest, refused: (error: DiskError) => void): void {
+function removeOrphans(
+  { disk, tablesPath }: DataDirectory,
+  manifest: Manifest,
+  refused: (error: DiskError) => void,
+): void {
   const live = new Map(manifest.state.tables.map(({ id, sstables }) => [String(id), sstables]))
   const remove = (how: "remove" | "removeTree", path: string): void => {
     try {
@@ -134,7 +186,12 @@ function removeOrphans({ disk, tablesPath }: DataDirectory, manifest: Manifest, 
 
 /** `leftAside` is told of files that cannot be opened; null: they end the start. */
 function openSSTables(
-  directory: DataDirectory, manifest: Manifest, tables: ReadonlyMap<TableId, TableStore>, cache: BlockCache, pace: ReadPace, leftAside: ((error: Error) => void) | null,
+  directory: DataDirectory,
+  manifest: Manifest,
+  tables: ReadonlyMap<TableId, TableStore>,
+  cache: BlockCache,
+  pace: ReadPace,
+  leftAside: ((error: Error) => void) | null,
 ): void {
   for (const { id, replayFrom, withheld, sstables, purgedUpTo, late } of manifest.state.tables) {
     const table = tables.get(id) as TableStore
@@ -144,7 +201,9 @@ function openSSTables(
     for (const place of sstables) table.places.set(place.number, place)
     for (const { number } of sstables) {
       try {
-        table.sstables.push(SSTable.open(directory.disk, number, sstablePath(directory.tablePath(id), number), cache, pace))
+        table.sstables.push(
+          SSTable.open(directory.disk, number, sstablePath(directory.tablePath(id), number), cache, pace),
+        )
       } catch (error) {
         if (leftAside === null || !(error instanceof CorruptFileError || error instanceof DiskError)) throw error
         table.filesAside++

@@ -18,7 +18,7 @@ import { IndexBuilder } from "../indexes/index-builder.ts"
 import { IndexSweeper } from "../indexes/index-sweeper.ts"
 import { BuildAgreement } from "./backfill/build-agreement.ts"
 import { ViewBuilder } from "./backfill/builder.ts"
-import { ViewMessenger } from "./outbox/delivery.ts"
+import { ViewMessenger, type ViewMessengerOptions } from "./outbox/delivery.ts"
 import { ObligationCounter, createDerive } from "./entries/derive.ts"
 import { type DirtyFile, DirtyRanges } from "./outbox/dirty-ranges.ts"
 import { FailedRows } from "./entries/failed-rows.ts"
@@ -78,36 +78,59 @@ export class ViewManager {
 
   constructor(options: ViewManagerOptions) {
     this.#options = options
-    const { self, router, metadata, liveness, clock, voided, store, log } = options
+    const { self, router, metadata, liveness, clock, store, log } = options
     const current = metadata.current.bind(metadata)
     this.#maxOpen = options.maxOpen ?? MAX_OPEN
     const { sizes = DEFAULT_SIZES } = options
     const partials = new PartialEntries()
     const counter = new ObligationCounter(options.incarnation)
     this.derive = createDerive(self, current, counter, partials, this.failedRows)
-    const messenger = new ViewMessenger({
-      incarnation: options.incarnation, router, store, metadata, clock, voided, waiting: options.waiting, log, reportBug: options.reportBug,
-      answered: (target, batch, refused) => {
-        this.#outbox.answered(target, batch, refused)
-        shipments.answered(target, batch, refused)
-        this.synchronous.look()
-      },
+    const messenger = createMessenger(options, (target, batch, refused) => {
+      this.#outbox.answered(target, batch, refused)
+      shipments.answered(target, batch, refused)
+      this.synchronous.look()
     })
     this.#messenger = messenger
     this.dirty = new DirtyRanges(options.dirtyFile)
     this.gaps = new KnownGaps(store, this.dirty)
     const backlog = { maxSegments: options.maxSegments, dirty: this.dirty, pace: options.pace }
     this.#outbox = new Outbox({
-      self, backlog, store, current, liveness, clock, sizes, partials, delivery: messenger, maxOpen: this.#maxOpen,
+      self,
+      backlog,
+      store,
+      current,
+      liveness,
+      clock,
+      sizes,
+      partials,
+      delivery: messenger,
+      maxOpen: this.#maxOpen,
     })
-    const shipments = new Shipments({ self, store, current, liveness, clock, delivery: messenger, nextNumber: (target) => this.#outbox.nextNumber(target) })
+    const shipments = new Shipments({
+      self,
+      store,
+      current,
+      liveness,
+      clock,
+      delivery: messenger,
+      nextNumber: (target) => this.#outbox.nextNumber(target),
+    })
     const agreement = new BuildAgreement({ router, store, metadata, liveness, clock })
     this.#builder = new ViewBuilder({
-      self, store, metadata, outbox: this.#outbox, shipments, agreement, clock, log, file: options.buildFile,
+      self,
+      store,
+      metadata,
+      outbox: this.#outbox,
+      shipments,
+      agreement,
+      clock,
+      log,
+      file: options.buildFile,
       maxOpenBytes: sizes.viewBuildBytes,
       failedRows: this.failedRows,
     })
-    this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, () => (store().untoldDeletions?.() ?? 0) > 0)
+    const hasUntoldDeletions = (): boolean => (store().untoldDeletions?.() ?? 0) > 0
+    this.synchronous = new SynchronousViews(new ClusterView(self, metadata, liveness), clock, hasUntoldDeletions)
     this.#indexBuilder = new IndexBuilder({ self, store, metadata, clock, log })
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log, sizes })
   }
@@ -225,4 +248,9 @@ export class ViewManager {
     this.#indexSweeper.stop()
     this.#outbox.stop()
   }
+}
+
+function createMessenger(options: ViewManagerOptions, answered: ViewMessengerOptions["answered"]): ViewMessenger {
+  const { incarnation, router, store, metadata, clock, voided, waiting, log, reportBug } = options
+  return new ViewMessenger({ incarnation, router, store, metadata, clock, voided, waiting, log, reportBug, answered })
 }

@@ -13,7 +13,11 @@ import { type Family, type Labels, type Sample, metricsPieces, quantiles } from 
 import { viewStatusFamilies } from "./view-metrics.ts"
 
 const MICROS_PER_SECOND = 1_000_000
-const OPERATIONS = [["read", OPERATION.read], ["range_slice", OPERATION.scan], ["write", OPERATION.write]] as const
+const OPERATIONS = [
+  ["read", OPERATION.read],
+  ["range_slice", OPERATION.scan],
+  ["write", OPERATION.write],
+] as const
 
 export interface MetricsParts {
   readonly system: SystemSource
@@ -29,18 +33,34 @@ export interface MetricsParts {
   absentSeconds(node: number): number
 }
 
+/** A table with its metric labels and storage statistics. */
+interface LabelledTable {
+  readonly table: TableSchema
+  readonly labels: Labels
+  readonly stats: ReturnType<SystemSource["stats"]>
+}
+
 /** The percentiles of tables are worked out as their pieces are asked for. */
 export function nodeMetrics(parts: MetricsParts): Iterable<string> {
   const { system } = parts
   const snapshot = system.snapshot()
   const self = snapshot.nodes.get(system.self)
   const shared = {
-    cassandra_cluster: snapshot.clusterName, cassandra_datacenter: self?.dataCenter ?? "", cassandra_rack: self?.rack ?? "", cassandra_node: self?.hostId ?? "",
+    cassandra_cluster: snapshot.clusterName,
+    cassandra_datacenter: self?.dataCenter ?? "",
+    cassandra_rack: self?.rack ?? "",
+    cassandra_node: self?.hostId ?? "",
   }
   const tables = storedTablesOf([...snapshot.schema.keyspaces.values()])
   const families = [...nodeFamilies(parts), ...clusterFamilies(parts), ...viewStatusFamilies(system)]
   if (system.activity !== null) {
-    pushAll(families, [...requestFamilies(parts, system.activity, tables), ...tableFamilies(system, system.activity, tables), ...workFamilies(system.activity), ...viewFamilies(system, system.activity)])
+    pushAll(families, [
+      ...requestFamilies(parts, system.activity, tables),
+      ...statementFamilies(system.activity),
+      ...tableFamilies(system, system.activity, tables),
+      ...workFamilies(system.activity),
+      ...viewFamilies(system, system.activity),
+    ])
   }
   return metricsPieces(families, shared)
 }
@@ -53,127 +73,395 @@ function* lazySamples<T>(items: readonly T[], samplesOf: (item: T) => Sample[]):
   for (const item of items) yield* samplesOf(item)
 }
 
-function nodeFamilies({ system, connections, eventLoopDelay, unexpectedExceptions, pendingHintBytes }: MetricsParts): Family[] {
+function nodeFamilies({
+  system,
+  connections,
+  eventLoopDelay,
+  unexpectedExceptions,
+  pendingHintBytes,
+}: MetricsParts): Family[] {
   const memory = process.memoryUsage()
   const { user, system: kernel } = process.cpuUsage()
   return [
-    { name: "cassandra_storage_exceptions_total", type: "counter", help: "Exceptions that nobody expected.", samples: one(unexpectedExceptions) },
-    { name: "cassandra_storage_hints_bytes", type: "gauge", help: "Bytes of hints kept for other nodes.", samples: one(pendingHintBytes) },
+    {
+      name: "cassandra_storage_exceptions_total",
+      type: "counter",
+      help: "Exceptions that nobody expected.",
+      samples: one(unexpectedExceptions),
+    },
+    {
+      name: "cassandra_storage_hints_bytes",
+      type: "gauge",
+      help: "Bytes of hints kept for other nodes.",
+      samples: one(pendingHintBytes),
+    },
     { name: "belvedere_client_connections", type: "gauge", help: "Connections of clients.", samples: one(connections) },
     {
-      name: "belvedere_event_loop_delay_seconds", type: "summary", help: "How late timers were: how long everything waited for the event loop.",
-      samples: quantiles({}, spreadOf([eventLoopDelay]), MICROS_PER_SECOND), counts: one(eventLoopDelay.count),
+      name: "belvedere_event_loop_delay_seconds",
+      type: "summary",
+      help: "How late timers were: how long everything waited for the event loop.",
+      samples: quantiles({}, spreadOf([eventLoopDelay]), MICROS_PER_SECOND),
+      counts: one(eventLoopDelay.count),
     },
-    { name: "belvedere_uptime_seconds", type: "gauge", help: "Since the process was started.", samples: one(Math.floor(process.uptime())) },
-    { name: "belvedere_start_time_seconds", type: "gauge", help: "When the node was started, since 1970.", samples: one(system.generation) },
     {
-      name: "belvedere_memory_bytes", type: "gauge", help: "Memory of the process: resident, and what JavaScript and buffers take of it.",
-      samples: [...one(memory.rss, { kind: "resident" }), ...one(memory.heapUsed, { kind: "heap" }), ...one(memory.external, { kind: "external" })],
+      name: "belvedere_uptime_seconds",
+      type: "gauge",
+      help: "Since the process was started.",
+      samples: one(Math.floor(process.uptime())),
     },
-    { name: "belvedere_cpu_seconds_total", type: "counter", help: "Processor time of the process, its threads included.", samples: one((user + kernel) / MICROS_PER_SECOND) },
+    {
+      name: "belvedere_start_time_seconds",
+      type: "gauge",
+      help: "When the node was started, since 1970.",
+      samples: one(system.generation),
+    },
+    {
+      name: "belvedere_memory_bytes",
+      type: "gauge",
+      help: "Memory of the process: resident, and what JavaScript and buffers take of it.",
+      samples: [
+        ...one(memory.rss, { kind: "resident" }),
+        ...one(memory.heapUsed, { kind: "heap" }),
+        ...one(memory.external, { kind: "external" }),
+      ],
+    },
+    {
+      name: "belvedere_cpu_seconds_total",
+      type: "counter",
+      help: "Processor time of the process, its threads included.",
+      samples: one((user + kernel) / MICROS_PER_SECOND),
+    },
   ]
 }
 
 function clusterFamilies({ system, phi, skewMs, absentSeconds }: MetricsParts): Family[] {
   const snapshot = system.snapshot()
   const others = [...snapshot.nodes.values()].filter(({ node }) => node !== system.self)
-  const labelled = others.map((node) => ({ node, labels: { endpoint: `${node.listenAddress}:${node.listenPort}`, endpoint_datacenter: node.dataCenter, endpoint_rack: node.rack } }))
+  const labelled = others.map((node) => ({
+    node,
+    labels: {
+      endpoint: `${node.listenAddress}:${node.listenPort}`,
+      endpoint_datacenter: node.dataCenter,
+      endpoint_rack: node.rack,
+    },
+  }))
   return [
-    { name: "cassandra_endpoint_active", type: "gauge", help: "Whether the node takes the other one for up.", samples: labelled.map(({ node, labels }) => ({ labels, value: system.liveness.isAlive(node.node) ? 1 : 0 })) },
-    { name: "cassandra_endpoint_phi", type: "gauge", help: "Suspicion that the other node is down.", samples: labelled.flatMap(({ node, labels }) => (Number.isFinite(phi(node.node)) ? one(phi(node.node), labels) : [])) },
     {
-      name: "belvedere_endpoint_clock_skew_seconds", type: "gauge", help: "The other node's clock minus this node's.",
-      samples: labelled.flatMap(({ node, labels }) => [skewMs(node.node) ?? []].flat().flatMap((ms) => one(ms / 1000, labels))),
+      name: "cassandra_endpoint_active",
+      type: "gauge",
+      help: "Whether the node takes the other one for up.",
+      samples: labelled.map(({ node, labels }) => ({ labels, value: system.liveness.isAlive(node.node) ? 1 : 0 })),
     },
     {
-      name: "belvedere_endpoint_absent_seconds", type: "gauge",
+      name: "cassandra_endpoint_phi",
+      type: "gauge",
+      help: "Suspicion that the other node is down.",
+      samples: labelled.flatMap(({ node, labels }) =>
+        Number.isFinite(phi(node.node)) ? one(phi(node.node), labels) : [],
+      ),
+    },
+    {
+      name: "belvedere_endpoint_clock_skew_seconds",
+      type: "gauge",
+      help: "The other node's clock minus this node's.",
+      samples: labelled.flatMap(({ node, labels }) =>
+        [skewMs(node.node) ?? []].flat().flatMap((ms) => one(ms / 1000, labels)),
+      ),
+    },
+    {
+      name: "belvedere_endpoint_absent_seconds",
+      type: "gauge",
       help: "For how long the other node has been down or unable to store writes since it was last repaired.",
       samples: labelled.flatMap(({ node, labels }) => one(Math.floor(absentSeconds(node.node)), labels)),
     },
-    { name: "belvedere_metadata_epoch", type: "gauge", help: "The last change of schema or topology that the node has applied.", samples: one(snapshot.epoch) },
+    {
+      name: "belvedere_metadata_epoch",
+      type: "gauge",
+      help: "The last change of schema or topology that the node has applied.",
+      samples: one(snapshot.epoch),
+    },
   ]
 }
 
-function requestFamilies({ errors }: MetricsParts, { requests, statements }: NodeActivity, tables: readonly TableSchema[]): Family[] {
-  const byOperation: { operation: string; histograms: LatencyHistogram[] }[] = OPERATIONS.map(([operation, index]) => ({ operation, histograms: tables.flatMap(({ id }) => requests().of(id)?.[index] ?? []) }))
+function requestFamilies(
+  { errors }: MetricsParts,
+  { requests }: NodeActivity,
+  tables: readonly TableSchema[],
+): Family[] {
+  const byOperation: { operation: string; histograms: LatencyHistogram[] }[] = OPERATIONS.map(([operation, index]) => ({
+    operation,
+    histograms: tables.flatMap(({ id }) => requests().of(id)?.[index] ?? []),
+  }))
   byOperation.push({ operation: "cas_write", histograms: [requests().conditional] })
-  const errorsOf = (codes: readonly (readonly [string, ErrorCode])[]): Sample[] => codes.map(([operation, code]) => ({ labels: { operation }, value: errors.get(code) ?? 0 }))
+  const errorsOf = (codes: readonly (readonly [string, ErrorCode])[]): Sample[] =>
+    codes.map(([operation, code]) => ({ labels: { operation }, value: errors.get(code) ?? 0 }))
+  return [
+    {
+      name: "cassandra_client_request_latency_seconds",
+      type: "summary",
+      help: "How long clients' requests took that this node coordinated.",
+      samples: byOperation.flatMap(({ operation, histograms }) =>
+        quantiles({ operation }, spreadOf(histograms), MICROS_PER_SECOND),
+      ),
+      counts: byOperation.map(({ operation, histograms }) => ({
+        labels: { operation },
+        value: histograms.reduce((sum, { count }) => sum + count, 0),
+      })),
+    },
+    {
+      name: "cassandra_client_request_timeouts_total",
+      type: "counter",
+      help: "Requests that too few replicas answered in time.",
+      samples: errorsOf([
+        ["read", ERROR_CODE.readTimeout],
+        ["write", ERROR_CODE.writeTimeout],
+      ]),
+    },
+    {
+      name: "cassandra_client_request_failures_total",
+      type: "counter",
+      help: "Requests that replicas refused.",
+      samples: errorsOf([
+        ["read", ERROR_CODE.readFailure],
+        ["write", ERROR_CODE.writeFailure],
+      ]),
+    },
+    {
+      name: "cassandra_client_request_unavailable_exceptions_total",
+      type: "counter",
+      help: "Requests for which too few replicas were up.",
+      samples: one(errors.get(ERROR_CODE.unavailable) ?? 0),
+    },
+    {
+      name: "belvedere_client_request_errors_total",
+      type: "counter",
+      help: "Errors answered to clients, by their code in the native protocol.",
+      samples: [...errors].map(([code, value]) => ({
+        labels: { code: `0x${code.toString(16).padStart(4, "0")}` },
+        value,
+      })),
+    },
+  ]
+}
+
+function statementFamilies({ statements }: NodeActivity): Family[] {
   const { preparedCount, preparedEvicted, preparedExecuted, regularExecuted } = statements()
   return [
     {
-      name: "cassandra_client_request_latency_seconds", type: "summary", help: "How long clients' requests took that this node coordinated.",
-      samples: byOperation.flatMap(({ operation, histograms }) => quantiles({ operation }, spreadOf(histograms), MICROS_PER_SECOND)),
-      counts: byOperation.map(({ operation, histograms }) => ({ labels: { operation }, value: histograms.reduce((sum, { count }) => sum + count, 0) })),
+      name: "cassandra_cql_statements_executed_total",
+      type: "counter",
+      help: "Statements executed, without those in batches.",
+      samples: [...one(regularExecuted, { statement: "regular" }), ...one(preparedExecuted, { statement: "prepared" })],
     },
-    { name: "cassandra_client_request_timeouts_total", type: "counter", help: "Requests that too few replicas answered in time.", samples: errorsOf([["read", ERROR_CODE.readTimeout], ["write", ERROR_CODE.writeTimeout]]) },
-    { name: "cassandra_client_request_failures_total", type: "counter", help: "Requests that replicas refused.", samples: errorsOf([["read", ERROR_CODE.readFailure], ["write", ERROR_CODE.writeFailure]]) },
-    { name: "cassandra_client_request_unavailable_exceptions_total", type: "counter", help: "Requests for which too few replicas were up.", samples: one(errors.get(ERROR_CODE.unavailable) ?? 0) },
-    { name: "belvedere_client_request_errors_total", type: "counter", help: "Errors answered to clients, by their code in the native protocol.", samples: [...errors].map(([code, value]) => ({ labels: { code: `0x${code.toString(16).padStart(4, "0")}` }, value })) },
-    { name: "cassandra_cql_statements_executed_total", type: "counter", help: "Statements executed, without those in batches.", samples: [...one(regularExecuted, { statement: "regular" }), ...one(preparedExecuted, { statement: "prepared" })] },
-    { name: "cassandra_cql_prepared_statements", type: "gauge", help: "Prepared statements that are remembered.", samples: one(preparedCount) },
-    { name: "cassandra_cql_prepared_statements_evicted_total", type: "counter", help: "Prepared statements that had to make room.", samples: one(preparedEvicted) },
+    {
+      name: "cassandra_cql_prepared_statements",
+      type: "gauge",
+      help: "Prepared statements that are remembered.",
+      samples: one(preparedCount),
+    },
+    {
+      name: "cassandra_cql_prepared_statements_evicted_total",
+      type: "counter",
+      help: "Prepared statements that had to make room.",
+      samples: one(preparedEvicted),
+    },
   ]
 }
 
-function tableFamilies(system: SystemSource, { local, requests, storage }: NodeActivity, tables: readonly TableSchema[]): Family[] {
-  const labelled = tables.map((table) => ({ table, labels: { keyspace: table.keyspace, table: table.name }, stats: system.stats(table.id) }))
-  const latencies = (of: (id: number) => OperationHistograms | null | undefined): Pick<Family, "samples" | "counts"> => {
-    const histograms = labelled.flatMap(({ table, labels }) => OPERATIONS.flatMap(([operation, index]) => {
+function tableFamilies(
+  system: SystemSource,
+  { local, requests, storage }: NodeActivity,
+  tables: readonly TableSchema[],
+): Family[] {
+  const labelled = tables.map((table) => ({
+    table,
+    labels: { keyspace: table.keyspace, table: table.name },
+    stats: system.stats(table.id),
+  }))
+  const spreads = (of: "rows" | "tombstones" | "sstables"): Iterable<Sample> =>
+    lazySamples(labelled, ({ table, labels }) => {
+      const figures = local.of(table.id)
+      return figures === null ? [] : quantiles(labels, spreadOf([figures[of]]), 1)
+    })
+  return [
+    {
+      name: "cassandra_storage_load_bytes",
+      type: "gauge",
+      help: "Bytes of all tables' files.",
+      samples: one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0)),
+    },
+    {
+      name: "cassandra_table_operation_latency_seconds",
+      type: "summary",
+      help: "How long this node's own storage took.",
+      ...tableLatencies(labelled, (id) => local.of(id)?.latencies),
+    },
+    {
+      name: "cassandra_table_coordinator_latency_seconds",
+      type: "summary",
+      help: "How long clients' requests took that this node coordinated.",
+      ...tableLatencies(labelled, (id) => requests().of(id)),
+    },
+    ...tableGauges(labelled, storage),
+    {
+      name: "cassandra_table_sstables_per_read",
+      type: "summary",
+      help: "Files that a read looked into.",
+      samples: spreads("sstables"),
+    },
+    {
+      name: "cassandra_table_tombstones_scanned",
+      type: "summary",
+      help: "Deletions that a read came across.",
+      samples: spreads("tombstones"),
+    },
+    {
+      name: "cassandra_table_live_rows_scanned",
+      type: "summary",
+      help: "Rows that a read came across.",
+      samples: spreads("rows"),
+    },
+  ]
+}
+
+function tableLatencies(
+  labelled: readonly LabelledTable[],
+  of: (id: number) => OperationHistograms | null | undefined,
+): Pick<Family, "samples" | "counts"> {
+  const histograms = labelled.flatMap(({ table, labels }) =>
+    OPERATIONS.flatMap(([operation, index]) => {
       const histogram = of(table.id)?.[index]
       return histogram === undefined || histogram.count === 0 ? [] : [{ labels: { ...labels, operation }, histogram }]
-    }))
-    return {
-      samples: lazySamples(histograms, ({ labels, histogram }) => quantiles(labels, spreadOf([histogram]), MICROS_PER_SECOND)),
-      counts: histograms.map(({ labels, histogram }) => ({ labels, value: histogram.count })),
-    }
+    }),
+  )
+  return {
+    samples: lazySamples(histograms, ({ labels, histogram }) =>
+      quantiles(labels, spreadOf([histogram]), MICROS_PER_SECOND),
+    ),
+    counts: histograms.map(({ labels, histogram }) => ({ labels, value: histogram.count })),
   }
-  const spreads = (of: "rows" | "tombstones" | "sstables"): Iterable<Sample> => lazySamples(labelled, ({ table, labels }) => {
-    const figures = local.of(table.id)
-    return figures === null ? [] : quantiles(labels, spreadOf([figures[of]]), 1)
+}
+
+function tableGauges(labelled: readonly LabelledTable[], storage: NodeActivity["storage"]): Family[] {
+  const gauge = (name: string, help: string, value: (each: LabelledTable) => number): Family => ({
+    name,
+    type: "gauge",
+    help,
+    samples: labelled.map((each) => ({ labels: each.labels, value: value(each) })),
   })
-  const gauge = (name: string, help: string, value: (each: (typeof labelled)[number]) => number): Family => ({ name, type: "gauge", help, samples: labelled.map((each) => ({ labels: each.labels, value: value(each) })) })
   const snapshots = new Map<number, number>()
-  for (const info of storage.listSnapshots()) snapshots.set(info.table.id, (snapshots.get(info.table.id) ?? 0) + storage.trueSize(info))
+  for (const info of storage.listSnapshots())
+    snapshots.set(info.table.id, (snapshots.get(info.table.id) ?? 0) + storage.trueSize(info))
   return [
-    { name: "cassandra_storage_load_bytes", type: "gauge", help: "Bytes of all tables' files.", samples: one(labelled.reduce((sum, { stats }) => sum + stats.diskBytes, 0)) },
-    { name: "cassandra_table_operation_latency_seconds", type: "summary", help: "How long this node's own storage took.", ...latencies((id) => local.of(id)?.latencies) },
-    { name: "cassandra_table_coordinator_latency_seconds", type: "summary", help: "How long clients' requests took that this node coordinated.", ...latencies((id) => requests().of(id)) },
     gauge("cassandra_table_live_sstables", "Files of the table.", ({ stats }) => stats.sstables),
-    gauge("belvedere_table_sstables_behind", "SSTables over one token beyond what compaction would leave.", ({ stats }) => stats.sstablesBehind),
+    gauge(
+      "belvedere_table_sstables_behind",
+      "SSTables over one token beyond what compaction would leave.",
+      ({ stats }) => stats.sstablesBehind,
+    ),
     gauge("cassandra_table_live_disk_space_bytes", "Bytes of its files.", ({ stats }) => stats.diskBytes),
-    gauge("cassandra_table_memtable_live_bytes", "Bytes in memory that are not in files yet.", ({ stats }) => stats.memtableBytes),
+    gauge(
+      "cassandra_table_memtable_live_bytes",
+      "Bytes in memory that are not in files yet.",
+      ({ stats }) => stats.memtableBytes,
+    ),
     gauge("cassandra_table_pending_flushes", "Memtables on their way to the disk.", ({ stats }) => stats.flushing),
-    gauge("cassandra_table_snapshots_size_bytes_total", "Bytes that only snapshots keep.", ({ table }) => snapshots.get(table.id) ?? 0),
-    { name: "cassandra_table_sstables_per_read", type: "summary", help: "Files that a read looked into.", samples: spreads("sstables") },
-    { name: "cassandra_table_tombstones_scanned", type: "summary", help: "Deletions that a read came across.", samples: spreads("tombstones") },
-    { name: "cassandra_table_live_rows_scanned", type: "summary", help: "Rows that a read came across.", samples: spreads("rows") },
+    gauge(
+      "cassandra_table_snapshots_size_bytes_total",
+      "Bytes that only snapshots keep.",
+      ({ table }) => snapshots.get(table.id) ?? 0,
+    ),
   ]
 }
 
 function workFamilies(activity: NodeActivity): Family[] {
-  const of = (rows: readonly SystemRow[], label: string, name: string, column: string): Sample[] => rows.map((row) => ({ labels: { [label]: String(row[name]) }, value: Number(row[column]) }))
+  const of = (rows: readonly SystemRow[], label: string, name: string, column: string): Sample[] =>
+    rows.map((row) => ({ labels: { [label]: String(row[name]) }, value: Number(row[column]) }))
   const pools = threadPoolsRows(activity)
   const caches = cachesRows(activity)
-  const dropped = droppedMessagesRows(activity).map((row) => ({ ...row, dropped: Number(row["expired"]) + Number(row["refused"]) }))
+  const dropped = droppedMessagesRows(activity).map((row) => ({
+    ...row,
+    dropped: Number(row["expired"]) + Number(row["refused"]),
+  }))
   return [
-    { name: "cassandra_thread_pool_active_tasks", type: "gauge", help: "Jobs that run.", samples: of(pools, "pool", "name", "active_tasks") },
-    { name: "cassandra_thread_pool_pending_tasks", type: "gauge", help: "Jobs that wait.", samples: of(pools, "pool", "name", "pending_tasks") },
-    { name: "cassandra_thread_pool_completed_tasks_total", type: "counter", help: "Jobs that are done.", samples: of(pools, "pool", "name", "completed_tasks") },
-    { name: "cassandra_dropped_messages_total", type: "counter", help: "Requests of other nodes that waited for too long, or were refused because too much waited.", samples: of(dropped, "message_type", "message_type", "dropped") },
-    { name: "cassandra_cache_size_bytes", type: "gauge", help: "Bytes in the cache.", samples: of(caches, "cache", "name", "size_bytes") },
-    { name: "cassandra_cache_capacity_bytes", type: "gauge", help: "Bytes that it may have.", samples: of(caches, "cache", "name", "capacity_bytes") },
-    { name: "cassandra_cache_hits_total", type: "counter", help: "Blocks found in the cache.", samples: of(caches, "cache", "name", "hit_count") },
-    { name: "cassandra_cache_requests_total", type: "counter", help: "Blocks looked for in the cache.", samples: of(caches, "cache", "name", "request_count") },
+    {
+      name: "cassandra_thread_pool_active_tasks",
+      type: "gauge",
+      help: "Jobs that run.",
+      samples: of(pools, "pool", "name", "active_tasks"),
+    },
+    {
+      name: "cassandra_thread_pool_pending_tasks",
+      type: "gauge",
+      help: "Jobs that wait.",
+      samples: of(pools, "pool", "name", "pending_tasks"),
+    },
+    {
+      name: "cassandra_thread_pool_completed_tasks_total",
+      type: "counter",
+      help: "Jobs that are done.",
+      samples: of(pools, "pool", "name", "completed_tasks"),
+    },
+    {
+      name: "cassandra_dropped_messages_total",
+      type: "counter",
+      help: "Requests of other nodes that waited for too long, or were refused because too much waited.",
+      samples: of(dropped, "message_type", "message_type", "dropped"),
+    },
+    {
+      name: "cassandra_cache_size_bytes",
+      type: "gauge",
+      help: "Bytes in the cache.",
+      samples: of(caches, "cache", "name", "size_bytes"),
+    },
+    {
+      name: "cassandra_cache_capacity_bytes",
+      type: "gauge",
+      help: "Bytes that it may have.",
+      samples: of(caches, "cache", "name", "capacity_bytes"),
+    },
+    {
+      name: "cassandra_cache_hits_total",
+      type: "counter",
+      help: "Blocks found in the cache.",
+      samples: of(caches, "cache", "name", "hit_count"),
+    },
+    {
+      name: "cassandra_cache_requests_total",
+      type: "counter",
+      help: "Blocks looked for in the cache.",
+      samples: of(caches, "cache", "name", "request_count"),
+    },
   ]
 }
 
 function viewFamilies(system: SystemSource, { views }: NodeActivity): Family[] {
   const { schema, viewBuilds } = system.snapshot()
   const { byView, inLog } = views.pendingByView()
-  const all = storedTablesOf([...schema.keyspaces.values()]).filter(({ kind }) => kind === "view").map((view) => ({ view, labels: { keyspace: view.keyspace, view: view.name } }))
+  const all = storedTablesOf([...schema.keyspaces.values()])
+    .filter(({ kind }) => kind === "view")
+    .map((view) => ({ view, labels: { keyspace: view.keyspace, view: view.name } }))
   return [
-    { name: "belvedere_view_pending_updates", type: "gauge", help: "Updates that this node owes the view.", samples: all.map(({ view, labels }) => ({ labels, value: byView.get(view.id) ?? 0 })) },
-    { name: "belvedere_view_built", type: "gauge", help: "Whether this node has built its part of the view.", samples: all.map(({ view, labels }) => ({ labels, value: viewBuilds.get(view.id)?.get(system.self) === "SUCCESS" ? 1 : 0 })) },
-    { name: "belvedere_view_pending_log_updates", type: "gauge", help: "Updates owed to all views that are in the commit log alone.", samples: one(inLog) },
+    {
+      name: "belvedere_view_pending_updates",
+      type: "gauge",
+      help: "Updates that this node owes the view.",
+      samples: all.map(({ view, labels }) => ({ labels, value: byView.get(view.id) ?? 0 })),
+    },
+    {
+      name: "belvedere_view_built",
+      type: "gauge",
+      help: "Whether this node has built its part of the view.",
+      samples: all.map(({ view, labels }) => ({
+        labels,
+        value: viewBuilds.get(view.id)?.get(system.self) === "SUCCESS" ? 1 : 0,
+      })),
+    },
+    {
+      name: "belvedere_view_pending_log_updates",
+      type: "gauge",
+      help: "Updates owed to all views that are in the commit log alone.",
+      samples: one(inLog),
+    },
   ]
 }
