@@ -1,0 +1,16 @@
+// Completes requests whose work is asynchronous: finishes the trace session, and sends any error to the client.
+import type { Reply } from "../../cql/request.ts"
+import { clientErrorOf } from "../../cql/unexpected.ts"
+import type { TraceSession } from "./tracing.ts"
+
+export function later(work: Promise<void>, reply: Reply, session: TraceSession | null): void {
+  orFail(session === null ? work : work.then(() => session.finish()), reply, session)
+}
+
+/** For work that hands the request on when it succeeds. */
+export function orFail(work: Promise<void>, reply: Reply, session: TraceSession | null): void {
+  work.catch((error: unknown) => {
+    session?.finish(error)
+    reply.error(clientErrorOf(error))
+  })
+}

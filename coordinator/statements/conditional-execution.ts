@@ -1,0 +1,50 @@
+// Runs conditional updates and conditional batches through Paxos, and replies with the `[applied]` result.
+import type { CasRequest } from "../../cql/plan.ts"
+import type { QueryOptions, Reply } from "../../cql/request.ts"
+import type { Access } from "./access.ts"
+import { validateForCas, validateForCasCommit } from "../cluster/consistency.ts"
+import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
+import type { RequestLatencies } from "../requests/request-latencies.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import type { RequestClock } from "./request-clock.ts"
+
+export class ConditionalExecution {
+  readonly #deps: ExecutorDeps
+  readonly #requestClock: RequestClock
+  readonly #latencies: RequestLatencies
+  readonly #guardrails: RequestGuardrails | null
+  readonly #access: Access | null
+
+  constructor(
+    deps: ExecutorDeps,
+    requestClock: RequestClock,
+    latencies: RequestLatencies,
+    guardrails: RequestGuardrails | null,
+    access: Access | null,
+  ) {
+    this.#deps = deps
+    this.#requestClock = requestClock
+    this.#latencies = latencies
+    this.#guardrails = guardrails
+    this.#access = access
+  }
+
+  /** A conditional update; only its own errors reject. */
+  async conditional(request: CasRequest, options: QueryOptions, reply: Reply): Promise<void> {
+    // The options are gone after the first wait.
+    const { serialConsistency, consistency } = options
+    const nowSeconds = this.#requestClock.nowSeconds(options)
+    validateForCas(serialConsistency)
+    validateForCasCommit(consistency)
+    const { clock, coordinator } = this.#deps
+    const delayMs = this.#deps.viewPressure.admit([request])
+    if (delayMs > 0) await clock.sleep(delayMs)
+    const begunMs = clock.monotonicMs()
+    const hidesMasked = this.#access?.isMasked(reply.client, request.table, []) === true
+    const guarded = this.#guardrails?.conditional(request, reply) ?? request
+    const applied = await coordinator.conditionalUpdate(guarded, serialConsistency, consistency, nowSeconds)
+    this.#latencies.conditional.record((clock.monotonicMs() - begunMs) * 1000, 1)
+    const { metadata, count, rows } = request.result(applied, hidesMasked)
+    reply.rows(metadata, false, false, null, count, rows)
+  }
+}

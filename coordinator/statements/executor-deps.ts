@@ -1,0 +1,37 @@
+// What StatementExecutor and its parts need from the node.
+import type { ScriptHost } from "../../cql/scripts/script-host.ts"
+import type { Prepared } from "../../cql/plan.ts"
+import type { Schema } from "../../data/schema.ts"
+import type { ReportBug } from "../../runtime/bugs.ts"
+import type { Clock } from "../../runtime/clock.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { Random } from "../../runtime/random.ts"
+import type { AccessDeps } from "./access.ts"
+import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
+import type { NodeCoordinator } from "../node-coordinator.ts"
+import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
+import type { GuardrailDeps } from "../guardrails/request-guardrails.ts"
+import type { RoleExecutionDeps } from "./role-execution.ts"
+import type { ViewJobs } from "../views/jobs/view-jobs.ts"
+import type { ViewPressure } from "../views/scrub/pressure.ts"
+
+export interface ExecutorDeps {
+  readonly self: NodeId
+  readonly coordinator: NodeCoordinator
+  readonly metadata: ClusterMetadata
+  readonly clock: Clock
+  readonly random: Random
+  readonly viewJobs: ViewJobs
+  readonly viewPressure: ViewPressure
+  /** cql/compile.ts. Throws RequestErrors. */
+  readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
+  readonly reportBug: ReportBug
+  /** Runs user-defined functions; left out: there are none. */
+  readonly scripts?: Pick<ScriptHost, "begin">
+  readonly guardrails?: GuardrailSettings
+  readonly tightDisks: GuardrailDeps["tightDisks"]
+  /** Absent: nobody logs in, and everybody may do everything. */
+  readonly logins?: Pick<RoleExecutionDeps, "hashPassword"> & Omit<AccessDeps, "metadata">
+  readonly partitioner?: string
+  readonly snitch?: string
+}

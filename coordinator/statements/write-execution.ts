@@ -1,0 +1,190 @@
+// Runs writes without conditions. A statement or batch is encoded into one shared buffer, checked against the
+// guardrails and size limits, and handed to the coordinator. The next request reuses the buffer, so nothing may be
+// awaited between encoding and handing over.
+import type { WriteType } from "../../cql/errors.ts"
+import type { BatchPlan, EncodeContext, WritePlan } from "../../cql/plan.ts"
+import type { BatchType, QueryOptions, Reply } from "../../cql/request.ts"
+import { MutationWriter } from "../../data/mutation.ts"
+import type { Epoch } from "../../data/schema.ts"
+import type { Buffer } from "../../runtime/pure.ts"
+import type { BatchWriter } from "./batch.ts"
+import { type BatchLimits, batchLimits, batchWarnings } from "../guardrails/batch-guardrails.ts"
+import { validateForCounters, validateForWrite } from "../cluster/consistency.ts"
+import type { RequestGuardrails } from "../guardrails/request-guardrails.ts"
+import { isCounterTable } from "../../data/counters.ts"
+import { ownOptions, runPriorReads, validateForPriorReads } from "./prior-reads.ts"
+import { oversizedMutation } from "../requests/mutation-size.ts"
+import type { RequestLatencies } from "../requests/request-latencies.ts"
+import { WriteRun } from "./statement-runs.ts"
+import type { TraceSession } from "./tracing.ts"
+import { SUSPECT_BYTES, checkDerivedKeys, checkLongClusterings } from "../views/entries/key-limits.ts"
+import type { WriteTimestamps } from "../requests/write-timestamps.ts"
+import type { Completion } from "../requests/coordinator.ts"
+import { orFail } from "./async-replies.ts"
+import type { ExecutorDeps } from "./executor-deps.ts"
+import type { RequestClock } from "./request-clock.ts"
+
+/** A buffer that once held a huge mutation is given back. */
+const MAX_KEPT_BYTES = 1024 * 1024
+
+export class WriteExecution {
+  readonly #deps: ExecutorDeps
+  readonly #requestClock: RequestClock
+  readonly #latencies: RequestLatencies
+  readonly #guardrails: RequestGuardrails | null
+  readonly #batches: BatchWriter
+  readonly #batchLimits: BatchLimits
+  /** Shorter mutations need no check. */
+  readonly #suspectBytes: number
+  #writer = new MutationWriter(64 * 1024)
+  readonly #writeRuns: WriteRun[] = []
+  /** Reused for each write. */
+  readonly #context: { -readonly [K in keyof EncodeContext]: EncodeContext[K] }
+  readonly #timestamps: WriteTimestamps
+
+  constructor(
+    deps: ExecutorDeps,
+    requestClock: RequestClock,
+    latencies: RequestLatencies,
+    guardrails: RequestGuardrails | null,
+    batches: BatchWriter,
+  ) {
+    this.#deps = deps
+    this.#requestClock = requestClock
+    this.#latencies = latencies
+    this.#guardrails = guardrails
+    this.#batches = batches
+    const { coordinator } = deps
+    this.#timestamps = coordinator.timestamps
+    this.#context = { writer: this.#writer, timestampHigh: 0, timestampLow: 0, nowSeconds: 0 }
+    this.#batchLimits = batchLimits(deps.guardrails)
+    this.#suspectBytes = Math.min(SUSPECT_BYTES, coordinator.maxMutationBytes)
+  }
+
+  write(plan: WritePlan, options: QueryOptions, reply: Reply, session: TraceSession | null): void {
+    if (isCounterTable(plan.table)) validateForCounters(options.consistency, plan.table.name)
+    else validateForWrite(options.consistency)
+    if (plan.readsFirst) {
+      orFail(this.planAfterReads(plan, ownOptions(options), reply, session), reply, session)
+      return
+    }
+    this.#writeEncoded(plan, plan.encode(options.values, this.encodeContext(options)), options, reply, session)
+  }
+
+  /** REQUIRES: the options are a copy. */
+  async planAfterReads(
+    plan: WritePlan | BatchPlan,
+    options: QueryOptions,
+    reply: Reply,
+    session: TraceSession | null,
+  ): Promise<void> {
+    validateForPriorReads(options.consistency)
+    const { coordinator, metadata } = this.#deps
+    const { prior, readAt } = await runPriorReads(
+      coordinator,
+      metadata,
+      () => [plan.prior(options.values, this.#requestClock.nowSeconds(options))],
+      options.consistency,
+    )
+    const count = plan.encode(options.values, this.encodeContext(options), prior[0])
+    coordinator.tracing.run(session, () => {
+      if (plan.kind === "batch") this.writeBatch(plan.type, plan.statements, count, options, reply, session, readAt)
+      else this.#writeEncoded(plan, count, options, reply, session, readAt)
+    })
+  }
+
+  /** Writes what the shared writer holds. `readAt`: as Coordinator.write. */
+  #writeEncoded(
+    plan: WritePlan,
+    count: number,
+    options: QueryOptions,
+    reply: Reply,
+    session: TraceSession | null,
+    readAt?: Epoch,
+  ): void {
+    if (count === 0) {
+      session?.finish()
+      reply.void()
+      return
+    }
+    const { coordinator } = this.#deps
+    const { out } = this.#writer
+    this.#guardrails?.mutations(out.view(), reply)
+    if (out.length >= this.#suspectBytes) this.#checkSizes(out.view(), count)
+    if (isCounterTable(plan.table)) {
+      coordinator.writeCounters(
+        plan.table.keyspace,
+        out.view(),
+        count,
+        options.consistency,
+        WriteRun.take(this.#writeRuns, this.#latencies, plan, reply, session),
+      )
+      return
+    }
+    const writeType: WriteType = count === 1 ? "SIMPLE" : "UNLOGGED_BATCH"
+    const run = this.#writeRun(plan, reply, session)
+    coordinator.write(plan.table.keyspace, out.buffer, count, options.consistency, writeType, run, readAt)
+  }
+
+  writeBatch(
+    type: BatchType,
+    plans: readonly WritePlan[],
+    count: number,
+    options: QueryOptions,
+    reply: Reply,
+    session: TraceSession | null,
+    readAt?: Epoch,
+  ): void {
+    const { metadata } = this.#deps
+    const counter = plans.find(({ table }) => isCounterTable(table))
+    if (counter !== undefined) validateForCounters(options.consistency, counter.table.name)
+    const mutations = this.#writer.out.view()
+    this.#guardrails?.mutations(mutations, reply)
+    const warnings = batchWarnings(this.#batchLimits, type, plans, mutations, count, metadata.current().schema)
+    if (warnings !== null) reply.warnings = [...(reply.warnings ?? []), ...warnings]
+    if (mutations.length >= this.#suspectBytes) this.#checkSizes(mutations, count)
+    const run = this.#writeRun(plans, reply, session)
+    this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readAt)
+  }
+
+  /** What answers a write, late if views are behind. Throws OverloadedError. */
+  #writeRun(plans: WritePlan | readonly WritePlan[], reply: Reply, session: TraceSession | null): Completion {
+    const { viewPressure } = this.#deps
+    const delayMs = viewPressure.isOn ? viewPressure.admit([plans].flat()) : 0
+    const run = WriteRun.take(this.#writeRuns, this.#latencies, plans, reply, session)
+    return delayMs === 0 ? run : viewPressure.delayed(run, delayMs)
+  }
+
+  /** Only the client can be told: a replica takes whatever another one took. */
+  #checkSizes(mutations: Buffer, count: number): void {
+    const { schema } = this.#deps.metadata.current()
+    const oversized = oversizedMutation(mutations, count, schema, this.#deps.coordinator.maxMutationBytes)
+    if (oversized !== null) throw oversized
+    checkLongClusterings(mutations, count, this.#deps.metadata)
+    checkDerivedKeys(mutations, count, schema)
+  }
+
+  /** The context for one request, with an empty writer. */
+  encodeContext(options: QueryOptions): EncodeContext {
+    const context = this.#context
+    if (this.#writer.out.buffer.length > MAX_KEPT_BYTES) {
+      this.#writer = new MutationWriter(64 * 1024)
+      context.writer = this.#writer
+    }
+    this.#writer.reset()
+    this.#deps.scripts?.begin()
+    const timestamps = this.#timestamps
+    if (options.hasTimestamp) {
+      context.timestampHigh = options.timestampHigh
+      context.timestampLow = options.timestampLow
+      context.nowSeconds = this.#requestClock.nowSeconds(options)
+    } else {
+      const nowMicros = this.#requestClock.nowMicros()
+      timestamps.next(nowMicros)
+      context.timestampHigh = timestamps.high
+      context.timestampLow = timestamps.low
+      context.nowSeconds = options.nowSeconds >= 0 ? options.nowSeconds : Math.floor(nowMicros / 1_000_000)
+    }
+    return context
+  }
+}
