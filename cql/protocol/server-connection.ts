@@ -25,28 +25,23 @@ import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import { type ErrorCode, InvalidRequestError, OverloadedError, ProtocolError, type RequestError } from "../errors.ts"
-import type { RequestHandler } from "../request.ts"
-import { UnexpectedError, clientErrorOf } from "../unexpected.ts"
-import { type Authenticator, MAX_CREDENTIALS, decodeCredentials, refused } from "./authenticator.ts"
+import { clientErrorOf } from "../unexpected.ts"
 import type { ClientSession } from "./client-session.ts"
 import { type FrameCompression, compressFrame, decompressBody } from "./compression.ts"
 import { encodeError } from "./error.ts"
 import { encodeEvent, EVENT_STREAM, type EventType, eventType, type ServerEvent } from "./event.ts"
 import { beginFrame, endFrame, FatalProtocolError, FRAME_FLAG, FRAME_HEADER_SIZE, frameStream } from "./frame.ts"
 import { FrameInput, type FrameSink } from "./frame-input.ts"
-import { OPCODE, type Opcode, opcodeName } from "./opcode.ts"
+import { OPCODE, type Opcode } from "./opcode.ts"
 import { OutputBuffer } from "./output-buffer.ts"
-import { decodePrepare } from "./prepare.ts"
-import { writeMessageList, writeString } from "./primitives.ts"
-import { decodeQuery } from "./query.ts"
-import { decodeRegister } from "./register.ts"
-import type { RequestDecoder } from "./request-decoder.ts"
+import { writeMessageList } from "./primitives.ts"
 import { requestOpcode } from "./request-header.ts"
 import type { ColumnsCache } from "./result-rows.ts"
 import { type ReplyOwner, ServerReply } from "./server-reply.ts"
-import { decodeStartup } from "./startup.ts"
-import { encodeSupported } from "./supported.ts"
 import { hasSegments, hasWarnings } from "./version.ts"
+import type { ConnectionResources } from "./connection-resources.ts"
+import { dispatch } from "./dispatch.ts"
+import { Handshake, type HandshakeOwner } from "./handshake.ts"
 
 /** What a request takes beside its frame. */
 const REQUEST_BYTES = 1024
@@ -54,28 +49,7 @@ const REQUEST_BYTES = 1024
 const MAX_STRANGER_BYTES = 128 * 1024
 
 /** What the connections of one server share. */
-export interface ConnectionContext {
-  readonly handler: RequestHandler
-  readonly decoder: RequestDecoder
-  readonly columns: ColumnsCache
-  readonly errors: Map<ErrorCode, number>
-  readonly cqlVersion: string
-  /** Null: nobody logs in. */
-  readonly authenticator: Authenticator | null
-  readonly maxFrameSize: number
-  readonly maxInFlightRequests: number
-  readonly maxInFlightBytes: number
-  /** Of all connections; and what their requests take now. */
-  readonly maxTotalBytes: number
-  totalBytes: number
-  readonly earlyFlushBytes: number
-  readonly maxGatheredBytes: number
-  /** Of requests whose end has not come yet, on all connections. */
-  gatheredBytes: number
-  readonly maxUnsentBytes: number
-  /** Written for clients that do not read, on all connections. */
-  unsentBytes: number
-  readonly reportBug: ReportBug
+export interface ConnectionContext extends ConnectionResources {
   beforeWrite(): void
   /** Something was acknowledged that `beforeWrite` has yet to hand over. */
   hasUnwritten(): boolean
@@ -92,7 +66,7 @@ const SMALL_ANSWER_BYTES = 4 * 1024
 /** How much more all connections together may hold for clients than one. */
 const TOTAL_SHARE = 8
 
-export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
+export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner, ReplyOwner {
   readonly session: ClientSession
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
@@ -106,6 +80,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   readonly #output = new OutputBuffer()
   readonly #replies: ServerReply[] = []
   readonly #events = new Set<EventType>()
+  readonly #handshake: Handshake
   #frameCompression: FrameCompression | null = null
   #inEvent = false
   #waitsForTurnEnd = false
@@ -113,9 +88,6 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   #draining = false
   #isHeld = false
   #closed = false
-  #stage: "starting" | "authenticating" | "ready" = "starting"
-  /** A password is being checked. */
-  #isLoggingIn = false
   #inFlight = 0
   #inFlightBytes = 0
   /** Of a request whose end has not come yet, as counted in the context. */
@@ -131,6 +103,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     this.columns = context.columns
     this.errors = context.errors
     this.#input = new FrameInput(this, context.maxFrameSize)
+    this.#handshake = new Handshake(this, connection, session, context, this.#output)
   }
 
   get version(): number {
@@ -185,7 +158,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     const context = this.#context
     this.#gatheredBytes = gatheredBytes
     context.gatheredBytes += more
-    const isTooMuch = context.gatheredBytes > context.maxGatheredBytes || (this.isStranger && gatheredBytes > MAX_STRANGER_BYTES)
+    const isTooMuch =
+      context.gatheredBytes > context.maxGatheredBytes || (this.isStranger && gatheredBytes > MAX_STRANGER_BYTES)
     if (more > 0 && isTooMuch) this.destroy()
   }
 
@@ -219,25 +193,27 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     const out = this.#output.writer
     this.#frameStart = beginFrame(out, this.version, 0, EVENT_STREAM, OPCODE.event)
     encodeEvent(out, this.version, event)
-    this.#endFrame()
+    this.endFrame()
   }
 
   frame(bytes: Buffer, at: number, end: number): void {
     const { ready, version } = this.session
     const opcode = requestOpcode(bytes, at, version)
     if (ready) this.#request(bytes, at, end, frameStream(bytes, at), opcode)
-    else this.#beforeReady(bytes, at, end, bytes[at] as number, frameStream(bytes, at), opcode)
+    else this.#handshake.beforeReady(bytes, at, end, bytes[at] as number, frameStream(bytes, at), opcode)
   }
 
   tooLarge(version: number, stream: number, size: number): void {
     const message = `Request is too big: length ${size} exceeds maximum allowed length ${this.#context.maxFrameSize}.`
-    this.#sendError(version, stream, new InvalidRequestError(message))
+    this.sendError(version, stream, new InvalidRequestError(message))
   }
 
   /** An eighth beyond the bound is for connections that ask for little: one client's flood must not get all others refused. */
   #mayUseReserve(): boolean {
     const { totalBytes, maxTotalBytes } = this.#context
-    return totalBytes <= maxTotalBytes * 1.125 && this.#inFlightBytes + this.#inFlight * REQUEST_BYTES <= maxTotalBytes / 256
+    return (
+      totalBytes <= maxTotalBytes * 1.125 && this.#inFlightBytes + this.#inFlight * REQUEST_BYTES <= maxTotalBytes / 256
+    )
   }
 
   #request(bytes: Buffer, at: number, end: number, stream: number, opcode: Opcode): void {
@@ -249,13 +225,17 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     this.#inFlightBytes += end - at
     this.#context.totalBytes += end - at + REQUEST_BYTES
     try {
-      if (this.#context.totalBytes > this.#context.maxTotalBytes && opcode !== OPCODE.options && !this.#mayUseReserve()) {
+      if (
+        this.#context.totalBytes > this.#context.maxTotalBytes &&
+        opcode !== OPCODE.options &&
+        !this.#mayUseReserve()
+      ) {
         throw new OverloadedError("Server is in overloaded state. Cannot accept more requests at this point")
       }
       const { body } = this.#context.decoder
       body.reset(bytes, at + FRAME_HEADER_SIZE, end)
-      if (flags !== 0) this.#openBody(flags)
-      this.#dispatch(opcode, reply)
+      if (flags !== 0) this.openBody(flags)
+      dispatch(this.#context, this, this.version, this.#events, opcode, reply)
     } catch (error) {
       const answer = clientErrorOf(error)
       // What breaks behind the answer is nobody's but the log's.
@@ -266,99 +246,23 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
   }
 
   // Compression and what may stand in front of a body.
-  #openBody(flags: number): void {
+  openBody(flags: number): void {
     const { body } = this.#context.decoder
     if ((flags & FRAME_FLAG.compressed) !== 0 && !hasSegments(this.version)) {
-      if (this.#frameCompression === null) throw new ProtocolError("Received a compressed frame, but no compression was negotiated")
+      if (this.#frameCompression === null)
+        throw new ProtocolError("Received a compressed frame, but no compression was negotiated")
       const maxSize = this.isStranger ? MAX_STRANGER_BYTES : this.#context.maxFrameSize
       const plain = decompressBody(body.buffer, body.at, body.end, maxSize, this.#frameCompression)
       body.reset(plain, 0, plain.length)
     }
     if ((flags & FRAME_FLAG.customPayload) !== 0) {
-      if (!hasWarnings(this.version)) throw new ProtocolError("Must not send frame with CUSTOM_PAYLOAD flag for native protocol version < 4")
+      if (!hasWarnings(this.version))
+        throw new ProtocolError("Must not send frame with CUSTOM_PAYLOAD flag for native protocol version < 4")
       body.skipBytesMap()
     }
   }
 
-  #dispatch(opcode: Opcode, reply: ServerReply): void {
-    const { handler, decoder } = this.#context
-    const { body, options } = decoder
-    const version = this.version
-    switch (opcode) {
-      case OPCODE.execute: {
-        const { execute } = decoder
-        execute.read(body, version, options)
-        reply.skipMetadata = options.skipMetadata
-        handler.execute(execute.id, execute.resultMetadataId, options, reply)
-        return
-      }
-      case OPCODE.query: {
-        const text = decodeQuery(body, version, options)
-        reply.skipMetadata = options.skipMetadata
-        handler.query(text, options, reply)
-        return
-      }
-      case OPCODE.prepare: {
-        const { text, keyspace } = decodePrepare(body, version)
-        handler.prepare(text, keyspace, reply)
-        return
-      }
-      case OPCODE.batch: {
-        const { batch } = decoder
-        batch.read(body, version, options)
-        handler.batch(batch.type, batch.entries, options, reply)
-        return
-      }
-      case OPCODE.register:
-        for (const type of decodeRegister(body)) this.#events.add(type)
-        this.beginReply(reply, OPCODE.ready)
-        this.endReply(reply)
-        return
-      case OPCODE.options:
-        encodeSupported(this.beginReply(reply, OPCODE.supported), this.#context.cqlVersion)
-        this.endReply(reply)
-        return
-      case OPCODE.startup:
-        throw new ProtocolError("Unexpected message STARTUP, the connection is already initialized")
-      default:
-        throw new ProtocolError(`Unexpected message ${opcodeName(opcode)}, the connection needs no authentication`)
-    }
-  }
-
-  #beforeReady(bytes: Buffer, at: number, end: number, version: number, stream: number, opcode: Opcode): void {
-    const { body } = this.#context.decoder
-    const out = this.#output.writer
-    const start = out.length
-    body.reset(bytes, at + FRAME_HEADER_SIZE, end)
-    try {
-      if (this.#stage === "authenticating") {
-        this.#authResponse(bytes[at + 1] as number, stream, opcode)
-      } else if (opcode === OPCODE.options) {
-        this.#frameStart = beginFrame(out, version, 0, stream, OPCODE.supported)
-        encodeSupported(out, this.#context.cqlVersion)
-        this.#endFrame()
-      } else if (opcode === OPCODE.startup) {
-        this.#startup(version, stream)
-      } else {
-        throw new ProtocolError(`Unexpected message ${opcodeName(opcode)}, expecting STARTUP or OPTIONS`)
-      }
-    } catch (error) {
-      const answer = clientErrorOf(error)
-      if (answer instanceof UnexpectedError) this.reportBug(error, `a ${opcodeName(opcode)} of ${this.#connection.remote}`)
-      this.#output.writer.length = start
-      this.#sendError(version, stream, answer)
-    }
-  }
-
-  #startup(version: number, stream: number): void {
-    const { options, compression } = decodeStartup(this.#context.decoder.body, version)
-    const { authenticator } = this.#context
-    const out = this.#output.writer
-    this.#frameStart = beginFrame(out, version, 0, stream, authenticator === null ? OPCODE.ready : OPCODE.authenticate)
-    if (authenticator !== null) writeString(out, authenticator.className)
-    this.#endFrame()
-    this.#stage = authenticator === null ? "ready" : "authenticating"
-    this.session.start(version, options, authenticator === null)
+  startFraming(version: number, compression: FrameCompression | null): void {
     const compressed = compression !== null
     if (hasSegments(version)) {
       // The answer itself is the last message outside a segment.
@@ -370,33 +274,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     }
   }
 
-  #authResponse(flags: number, stream: number, opcode: Opcode): void {
-    const { authenticator, decoder: { body } } = this.#context
-    if (opcode !== OPCODE.authResponse || this.#isLoggingIn || authenticator === null) throw new ProtocolError(`Unexpected message ${opcodeName(opcode)}, expecting SASL_RESPONSE`)
-    if (flags !== 0) this.#openBody(flags)
-    const { name, password } = decodeCredentials(body.bytes())
-    // They are kept while the attempt waits for its turn.
-    if (name.length + password.length > MAX_CREDENTIALS) throw refused("Provided username and/or password are too long")
-    this.#isLoggingIn = true
-    const login = authenticator.logIn(name, password, this.#connection.remote, this.session)
-    login.then((role) => this.#loggedIn(stream, role), (error: unknown) => {
-      this.#isLoggingIn = false
-      const answer = clientErrorOf(error)
-      if (answer instanceof UnexpectedError) this.reportBug(error, `the login of ${this.#connection.remote}`)
-      this.#sendError(this.version, stream, answer)
-    })
-  }
-
-  #loggedIn(stream: number, role: string): void {
-    this.#isLoggingIn = false
-    this.#stage = "ready"
-    this.session.role = role
-    this.session.ready = true
-    const out = this.#output.writer
-    this.#frameStart = beginFrame(out, this.version, 0, stream, OPCODE.authSuccess)
-    // No token: there is nothing more to prove.
-    out.int32(-1)
-    this.#endFrame()
+  beginFrame(version: number, stream: number, opcode: Opcode): void {
+    this.#frameStart = beginFrame(this.#output.writer, version, 0, stream, opcode)
   }
 
   beginReply(reply: ServerReply, opcode: Opcode): ByteWriter {
@@ -453,10 +332,12 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     if (!this.#blocked || this.#output.writer.length - this.#frameStart <= SMALL_ANSWER_BYTES) return
     const { maxUnsentBytes, unsentBytes } = this.#context
     if (this.#unsentBytes <= maxUnsentBytes && unsentBytes <= maxUnsentBytes * TOTAL_SHARE) return
-    throw new OverloadedError(`The client does not read its answers: ${this.#unsentBytes} bytes wait for it, ${unsentBytes} for all clients`)
+    throw new OverloadedError(
+      `The client does not read its answers: ${this.#unsentBytes} bytes wait for it, ${unsentBytes} for all clients`,
+    )
   }
 
-  #endFrame(): void {
+  endFrame(): void {
     this.#closeFrame()
     this.#frameEnded()
   }
@@ -477,11 +358,11 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
     if (!this.#inEvent) this.#flushAtTurnEnd()
   }
 
-  #sendError(version: number, stream: number, error: RequestError): void {
+  sendError(version: number, stream: number, error: RequestError): void {
     const out = this.#output.writer
     this.#frameStart = beginFrame(out, version, 0, stream, OPCODE.error)
     encodeError(out, version, error)
-    this.#endFrame()
+    this.endFrame()
   }
 
   // Answers to writes wait for the end of the turn, so that all connections read in it share one write to the commit log:
@@ -532,7 +413,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
       return this.#distrust(error, `what ${this.#connection.remote} sent`)
     }
     this.#frameCompression = null
-    this.#sendError(this.version === 0 ? error.version : this.version, error.stream, error)
+    this.sendError(this.version === 0 ? error.version : this.version, error.stream, error)
     this.#flush()
     this.#end()
   }
@@ -553,7 +434,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, ReplyOwner {
 
   #isOverBound(share: number): boolean {
     return (
-      this.#blocked || this.#inFlight > this.#context.maxInFlightRequests * share || this.#inFlightBytes > this.#context.maxInFlightBytes * share
+      this.#blocked ||
+      this.#inFlight > this.#context.maxInFlightRequests * share ||
+      this.#inFlightBytes > this.#context.maxInFlightBytes * share
     )
   }
   #stop(): void {
