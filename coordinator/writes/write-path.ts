@@ -17,13 +17,18 @@
 //                                         owners, made when it was made
 //      refused when the client has gone   void: done. Stale: a hint for each owner that lacks it
 import {
-  CONSISTENCY, type Consistency, OverloadedError, type RequestError, type UnavailableError, WriteFailureError, WriteTimeoutError, type WriteType,
+  CONSISTENCY,
+  type Consistency,
+  OverloadedError,
+  type RequestError,
+  type UnavailableError,
+  type WriteType,
 } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError, readUint32 } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
-import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
+import { keepUpdates } from "../../data/mutation-updates.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -34,7 +39,7 @@ import { isEachQuorum, quorumsByDataCenter, validateForWrite } from "../cluster/
 import { onceCaughtUp } from "../requests/catch-up.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
-import { FAILURE, UndeliverableError, ViewTimeoutError, areTimeouts, clientFailureCode, isOverload, refusalHere } from "../requests/failure.ts"
+import { FAILURE, isOverload, refusalHere } from "../requests/failure.ts"
 import { GroupCompletion } from "../requests/group-completion.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { mutationSizeAt, requiredEpoch } from "../requests/mutation-tables.ts"
@@ -42,15 +47,14 @@ import { LOCAL_PLACEMENT } from "../cluster/placement.ts"
 import type { RequestTable } from "../requests/request-table.ts"
 import type { LocalWrites } from "./local-writes.ts"
 import { LoneWrites } from "./lone-writes.ts"
-import { type OwnersQuorum, isReached, quorumsOfMove } from "./moving-ranges.ts"
+import { quorumsOfMove } from "./moving-ranges.ts"
 import { unavailableForWrite } from "./write-availability.ts"
 import { UnansweredWrites } from "./unanswered-writes.ts"
 import { SOURCES, beginWrite } from "./write-message.ts"
 import { REPLICA, WriteRecord } from "./write-record.ts"
-
-const MAX_POOLED_RECORDS = 4096
-/** A record that once held a huge mutation does not keep that memory. */
-const MAX_POOLED_BYTES = 16 * 1024
+import { hint } from "./write-hints.ts"
+import { failure, isHopeless, isSatisfied, timeout } from "./write-outcome.ts"
+import { WriteRecordPool } from "./write-record-pool.ts"
 
 export class WritePath {
   readonly #deps: CoordinatorDeps
@@ -59,7 +63,7 @@ export class WritePath {
   readonly #local: LocalWrites
   readonly #alone: LoneWrites
   readonly #unanswered: UnansweredWrites
-  readonly #pool: WriteRecord[] = []
+  readonly #records: WriteRecordPool
   readonly #expired = (record: WriteRecord): void => this.#expire(record)
 
   constructor(deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, local: LocalWrites) {
@@ -67,6 +71,7 @@ export class WritePath {
     this.#view = view
     this.#requests = requests
     this.#unanswered = new UnansweredWrites(deps.maxUnansweredBytes)
+    this.#records = new WriteRecordPool(deps, view, this.#unanswered, this.#expired)
     this.#local = local
     this.#alone = new LoneWrites(deps, this.#local, view, requests)
     deps.router.handle(VERB.writeAck, (message) => this.#acknowledged(message))
@@ -74,7 +79,15 @@ export class WritePath {
   }
 
   /** As Coordinator.write. */
-  write(keyspace: string, mutations: Buffer, count: number, consistency: Consistency, writeType: WriteType, completion: Completion, readAt: Epoch = 0): void {
+  write(
+    keyspace: string,
+    mutations: Buffer,
+    count: number,
+    consistency: Consistency,
+    writeType: WriteType,
+    completion: Completion,
+    readAt: Epoch = 0,
+  ): void {
     validateForWrite(consistency)
     if (count === 1) {
       this.#writeOne(keyspace, mutations, consistency, writeType, completion, readAt, readAt === 0)
@@ -93,8 +106,13 @@ export class WritePath {
    * Its hints keep that age, so that it cannot outlive a tombstone that covers it.
    */
   replay(
-    keyspace: string, mutation: Buffer, consistency: Consistency, writeType: WriteType, completion: Completion,
-    madeAt: Epoch, writtenAtSeconds: number,
+    keyspace: string,
+    mutation: Buffer,
+    consistency: Consistency,
+    writeType: WriteType,
+    completion: Completion,
+    madeAt: Epoch,
+    writtenAtSeconds: number,
   ): void {
     validateForWrite(consistency)
     this.#writeOne(keyspace, mutation, consistency, writeType, completion, madeAt, false, writtenAtSeconds)
@@ -105,13 +123,13 @@ export class WritePath {
    * when it fails; the error is a WriteTimeoutError or a WriteFailureError, an UndeliverableError when the node never will take it.
    */
   deliver(verb: number, keyspace: string, mutation: Buffer, madeAt: Epoch, to: NodeId, completion: Completion): void {
-    const record = this.#take(keyspace, mutation, CONSISTENCY.one, "SIMPLE", completion)
+    const record = this.#records.take(keyspace, mutation, CONSISTENCY.one, "SIMPLE", completion)
     record.verb = verb
     record.isDelivery = true
     record.madeAt = madeAt
     record.isRenewable = false
     record.required = 1
-    this.#addReplica(record, to, true)
+    this.#records.addReplica(record, to, true)
     this.#requests.add(record, this.#deps.timeouts.writeMs)
     this.#send(record, requiredEpoch(mutation, this.#view.snapshot(), this.#placement(record)))
   }
@@ -125,8 +143,14 @@ export class WritePath {
   }
 
   #writeOne(
-    keyspace: string, mutation: Buffer, consistency: Consistency, writeType: WriteType, completion: Completion,
-    readAt: Epoch, isRefusable: boolean, writtenAtSeconds?: number,
+    keyspace: string,
+    mutation: Buffer,
+    consistency: Consistency,
+    writeType: WriteType,
+    completion: Completion,
+    readAt: Epoch,
+    isRefusable: boolean,
+    writtenAtSeconds?: number,
   ): void {
     const view = this.#view
     const snapshot = view.snapshot()
@@ -135,7 +159,12 @@ export class WritePath {
       this.#alone.write(mutation, readAt, consistency, writeType, completion)
       return
     }
-    if (placement.write.length === 1 && view.requiredForWrite(keyspace, consistency) === 1 && placement.write[0] === view.self && consistency !== CONSISTENCY.eachQuorum) {
+    if (
+      placement.write.length === 1 &&
+      view.requiredForWrite(keyspace, consistency) === 1 &&
+      placement.write[0] === view.self &&
+      consistency !== CONSISTENCY.eachQuorum
+    ) {
       this.#alone.write(mutation, readAt, consistency, writeType, completion)
       return
     }
@@ -145,7 +174,7 @@ export class WritePath {
       completion.done(unavailable)
       return
     }
-    const record = this.#take(keyspace, mutation, consistency, writeType, completion)
+    const record = this.#records.take(keyspace, mutation, consistency, writeType, completion)
     record.isRenewable = readAt === 0
     record.isRefusable = isRefusable
     record.writtenAtSeconds = writtenAtSeconds
@@ -161,8 +190,9 @@ export class WritePath {
     record.quorums = quorumsOfMove(view, record.keyspace, placement, record.consistency)
     record.required = view.requiredForWrite(record.keyspace, record.consistency)
     if (isEachQuorum(record.consistency, replication)) record.missingByDataCenter = quorumsByDataCenter(replication)
-    for (const node of placement.write) this.#addReplica(record, node, view.isAlive(node) && this.#unanswered.hasRoom(node))
-    if (this.#isHopeless(record) && record.consistency !== CONSISTENCY.any && this.#isRefused(record)) return
+    for (const node of placement.write)
+      this.#records.addReplica(record, node, view.isAlive(node) && this.#unanswered.hasRoom(node))
+    if (isHopeless(this.#view, record) && record.consistency !== CONSISTENCY.any && this.#isRefused(record)) return
     this.#start(record, requiredEpoch(record.mutation(), snapshot, placement))
   }
 
@@ -173,46 +203,13 @@ export class WritePath {
   #isRefused(record: WriteRecord): boolean {
     const busy = record.nodes.find((node) => this.#view.isAlive(node) && !this.#unanswered.hasRoom(node))
     if (busy === undefined || !record.isRefusable) return false
-    const error = new OverloadedError(`Too many in flight writes: ${this.#requests.size} destination: ${this.#view.addressOf(busy)} destination bytes: ${this.#unanswered.of(busy)}`)
-    this.#forgetAnswers(record)
+    const error = new OverloadedError(
+      `Too many in flight writes: ${this.#requests.size} destination: ${this.#view.addressOf(busy)} destination bytes: ${this.#unanswered.of(busy)}`,
+    )
+    this.#records.forgetAnswers(record)
     this.#finish(record, error)
     this.#close(record)
     return true
-  }
-
-  #take(keyspace: string, mutation: Buffer, consistency: Consistency, writeType: WriteType, completion: Completion): WriteRecord {
-    const record = this.#pool.pop() ?? new WriteRecord(this.#expired)
-    record.keyspace = keyspace
-    record.verb = VERB.write
-    record.consistency = consistency
-    record.writeType = writeType
-    record.completion = completion
-    record.trace = this.#deps.router.tracing.trace
-    record.keep(mutation)
-    return record
-  }
-
-  /** Nobody is waited for any more. */
-  #forgetAnswers(record: WriteRecord): void {
-    for (let index = 0; record.waiting > 0 && index < record.nodes.length; index++) {
-      if (record.states[index] === REPLICA.waiting) this.#unanswered.done(record.nodes[index] as NodeId, record.size)
-    }
-    record.forgetAnswers()
-  }
-
-  #release(record: WriteRecord): void {
-    this.#forgetAnswers(record)
-    record.reset()
-    if (record.bytes.length <= MAX_POOLED_BYTES && this.#pool.length < MAX_POOLED_RECORDS) this.#pool.push(record)
-  }
-
-  #addReplica(record: WriteRecord, node: NodeId, alive: boolean): void {
-    record.nodes.push(node)
-    record.states.push(alive ? REPLICA.waiting : REPLICA.down)
-    if (!alive) return
-    record.waiting++
-    this.#unanswered.sent(node, record.size)
-    if (this.#view.counts(node, record.consistency)) record.candidates++
   }
 
   /** The record may have been sent to some when something breaks: it stays until its time is up, and its client is told now. */
@@ -230,7 +227,8 @@ export class WritePath {
   #hintAndSend(record: WriteRecord, epoch: number): void {
     let hinted = false
     for (let index = 0; index < record.nodes.length; index++) {
-      if (record.states[index] === REPLICA.down) hinted = this.#hint(record, record.nodes[index] as NodeId) || hinted
+      if (record.states[index] === REPLICA.down)
+        hinted = hint(this.#deps, this.#view, record, record.nodes[index] as NodeId) || hinted
     }
     if (record.waiting > 0) {
       this.#send(record, epoch)
@@ -249,7 +247,7 @@ export class WritePath {
     const stored = (areKept: boolean): void => {
       const open = this.#requests.get(id)
       if (!(open instanceof WriteRecord)) return
-      this.#finish(open, areKept ? null : this.#timeout(open))
+      this.#finish(open, areKept ? null : timeout(open))
       this.#close(open)
     }
     const kept = this.#deps.hints.store()
@@ -279,7 +277,15 @@ export class WritePath {
         continue
       }
       if (!begun) {
-        beginWrite(router, record.verb, record.requestId, epoch, record.madeAt, this.#deps.timeouts.writeMs, viewLevel(record)).copy(record.bytes, 0, record.size)
+        beginWrite(
+          router,
+          record.verb,
+          record.requestId,
+          epoch,
+          record.madeAt,
+          this.#deps.timeouts.writeMs,
+          viewLevel(record),
+        ).copy(record.bytes, 0, record.size)
         begun = true
       }
       if (router.send(node)) continue
@@ -308,12 +314,22 @@ export class WritePath {
     const source: ApplySource = record.isDelivery ? (SOURCES.get(record.verb) as ApplySource) : "client"
     let applied: Maybe<boolean>
     try {
-      applied = this.#local.applyAt(viewLevel(record), record.mutation(), record.madeAt, source, this.#deps.timeouts.writeMs)
+      applied = this.#local.applyAt(
+        viewLevel(record),
+        record.mutation(),
+        record.madeAt,
+        source,
+        this.#deps.timeouts.writeMs,
+      )
     } catch (error) {
       this.#failHere(id, error)
       return
     }
-    if (isPromise(applied)) applied.then((isWhole) => this.#appliedHere(id, isWhole), (error: unknown) => this.#failHere(id, error))
+    if (isPromise(applied))
+      applied.then(
+        (isWhole) => this.#appliedHere(id, isWhole),
+        (error: unknown) => this.#failHere(id, error),
+      )
     else if (applied) this.#settle(record, this.#view.self, true, 0)
     else this.#reconsider(record, this.#view.self, FAILURE.voided)
   }
@@ -330,7 +346,12 @@ export class WritePath {
     const record = this.#requests.get(id)
     if (!(record instanceof WriteRecord)) return
     if (refused !== null) this.#finish(record, refused)
-    this.#settle(record, this.#view.self, false, error instanceof CorruptionError ? FAILURE.corrupt : isOverload(error) ? FAILURE.overloaded : FAILURE.unknown)
+    this.#settle(
+      record,
+      this.#view.self,
+      false,
+      error instanceof CorruptionError ? FAILURE.corrupt : isOverload(error) ? FAILURE.overloaded : FAILURE.unknown,
+    )
   }
 
   /** The message's own request and those its payload names. */
@@ -350,10 +371,16 @@ export class WritePath {
       const open = this.#requests.get(requestId)
       return open instanceof WriteRecord ? open : null
     }
-    onceCaughtUp(this.#deps, epoch, this.#deps.timeouts.writeMs, () => {
-      const open = record()
-      if (open !== null) this.#reconsider(open, from, code)
-    }, () => this.#answered(requestId, from, false, code))
+    onceCaughtUp(
+      this.#deps,
+      epoch,
+      this.#deps.timeouts.writeMs,
+      () => {
+        const open = record()
+        if (open !== null) this.#reconsider(open, from, code)
+      },
+      () => this.#answered(requestId, from, false, code),
+    )
   }
 
   #answered(requestId: number, from: NodeId, acknowledged: boolean, code: number): void {
@@ -382,36 +409,15 @@ export class WritePath {
       const dataCenter = this.#view.dataCenterOf(node)
       missing.set(dataCenter, (missing.get(dataCenter) ?? 0) - 1)
     }
-    if (record.completion !== null && this.#isSatisfied(record)) this.#finish(record, null)
+    if (record.completion !== null && isSatisfied(this.#view, record)) this.#finish(record, null)
   }
 
   #fail(record: WriteRecord, node: NodeId, code: number): void {
     // This node itself gets one when it had no time. What else its disk refuses, a hint on the same disk does not mend.
-    if (node !== this.#view.self || code === FAILURE.overloaded) this.#hint(record, node)
+    if (node !== this.#view.self || code === FAILURE.overloaded) hint(this.#deps, this.#view, record, node)
     if (!this.#view.counts(node, record.consistency)) return
     record.failures.push({ node, code })
-    if (record.completion !== null && this.#isHopeless(record)) this.#finish(record, this.#failure(record))
-  }
-
-  #isSatisfied(record: WriteRecord): boolean {
-    return record.quorums === null ? record.isSatisfied() : this.#areReached(record, record.quorums, (state) => state === REPLICA.acknowledged)
-  }
-
-  /** Even if everybody who is still waited for acknowledges. */
-  #isHopeless(record: WriteRecord): boolean {
-    if (record.quorums === null) return record.candidates - record.failures.length < record.required
-    return !this.#areReached(record, record.quorums, (state) => state === REPLICA.acknowledged || state === REPLICA.waiting)
-  }
-
-  #areReached({ nodes, states, consistency }: WriteRecord, quorums: readonly OwnersQuorum[], counts: (state: number) => boolean): boolean {
-    return quorums.every((owners) => isReached(this.#view, owners, consistency, (node) => counts(states[nodes.indexOf(node)] as number)))
-  }
-
-  #failure(record: WriteRecord): RequestError {
-    if (areTimeouts(record.failures)) return this.#timeout(record)
-    const failures = record.failures.map(({ node, code }) => ({ address: this.#view.addressOf(node), code: clientFailureCode(code) }))
-    const ErrorOfKind = record.failures.some(({ code }) => code === FAILURE.corrupt) ? UndeliverableError : WriteFailureError
-    return new ErrorOfKind(record.consistency, record.received, record.required, failures, record.writeType)
+    if (record.completion !== null && isHopeless(this.#view, record)) this.#finish(record, failure(this.#view, record))
   }
 
   /** Answers the client; what is still missing is waited for without it. */
@@ -425,32 +431,17 @@ export class WritePath {
   #close(record: WriteRecord): void {
     this.#requests.remove(record)
     // Only data centres can be short now, or a level that asks for more replicas than there are.
-    if (record.completion !== null) this.#finish(record, record.failures.length > 0 ? this.#failure(record) : this.#timeout(record))
-    this.#release(record)
+    if (record.completion !== null)
+      this.#finish(record, record.failures.length > 0 ? failure(this.#view, record) : timeout(record))
+    this.#records.release(record)
   }
 
   #expire(record: WriteRecord): void {
     for (let index = 0; index < record.nodes.length; index++) {
-      if (record.states[index] === REPLICA.waiting) this.#hint(record, record.nodes[index] as NodeId)
+      if (record.states[index] === REPLICA.waiting) hint(this.#deps, this.#view, record, record.nodes[index] as NodeId)
     }
-    if (record.completion !== null) this.#finish(record, this.#timeout(record))
-    this.#release(record)
-  }
-
-  #timeout(record: WriteRecord): RequestError {
-    const received = Math.min(record.received, record.required - 1)
-    if (record.failures.some(({ code }) => code === FAILURE.viewTimeout)) return new ViewTimeoutError(record.consistency, received, record.required)
-    return new WriteTimeoutError(record.consistency, received, record.required, record.writeType)
-  }
-
-  /** True when a hint was kept. */
-  #hint(record: WriteRecord, node: NodeId): boolean {
-    if (record.isDelivery) return false
-    const { schema } = this.#view.snapshot()
-    const mutation = record.mutation()
-    for (const table of tablesOf(mutation)) if (schema.tableById(table)?.kind === "view") return false
-    record.trace?.event(`Writing a hint for /${this.#view.addressOf(node)}`)
-    return this.#deps.hints.add(node, mutation, record.madeAt, record.writtenAtSeconds)
+    if (record.completion !== null) this.#finish(record, timeout(record))
+    this.#records.release(record)
   }
 
   #placement(record: WriteRecord): Placement {
@@ -469,7 +460,7 @@ export class WritePath {
   #attemptAgain(record: WriteRecord): void {
     const snapshot = this.#view.snapshot()
     this.#requests.renumber(record)
-    this.#forgetAnswers(record)
+    this.#records.forgetAnswers(record)
     record.isRefusable = false
     if (record.isRenewable) {
       record.madeAt = snapshot.epoch
@@ -477,8 +468,8 @@ export class WritePath {
       if (left === null || left.length < record.size) {
         // There may be another table of that name by now: the client must not think that it has the write.
         record.failures.push({ node: this.#view.self, code: FAILURE.unknownTable })
-        this.#finish(record, this.#failure(record))
-        this.#forgetAnswers(record)
+        this.#finish(record, failure(this.#view, record))
+        this.#records.forgetAnswers(record)
       }
       if (left === null) {
         this.#close(record)
@@ -495,7 +486,7 @@ export class WritePath {
       if (record.nodes.includes(node)) continue
       record.nodes.push(node)
       record.states.push(REPLICA.down)
-      this.#hint(record, node)
+      hint(this.#deps, this.#view, record, node)
     }
     this.#settle(record, refusing, false, FAILURE.staleEpoch)
   }

@@ -1,0 +1,16 @@
+// Stores a hint for a replica that missed a write. Deliveries to a single node and writes to views are never hinted.
+import { tablesOf } from "../../data/mutation-updates.ts"
+import type { NodeId } from "../../runtime/network.ts"
+import type { ClusterView } from "../cluster/cluster-view.ts"
+import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
+import type { WriteRecord } from "./write-record.ts"
+
+/** True when a hint was kept. */
+export function hint(deps: CoordinatorDeps, view: ClusterView, record: WriteRecord, node: NodeId): boolean {
+  if (record.isDelivery) return false
+  const { schema } = view.snapshot()
+  const mutation = record.mutation()
+  for (const table of tablesOf(mutation)) if (schema.tableById(table)?.kind === "view") return false
+  record.trace?.event(`Writing a hint for /${view.addressOf(node)}`)
+  return deps.hints.add(node, mutation, record.madeAt, record.writtenAtSeconds)
+}
