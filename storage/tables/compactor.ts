@@ -15,16 +15,13 @@
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { minOf } from "../../data/arrays.ts"
-import type { CompactionRecord, RunningCompaction } from "../../data/local-store.ts"
-import { toBigInt } from "../../data/timestamp.ts"
+import type { RunningCompaction } from "../../data/local-store.ts"
 import { FULL_RANGE } from "../../data/token.ts"
 import { Buffer, assert, md5 } from "../../runtime/pure.ts"
 import type { Background } from "./background.ts"
 import type { Flushes } from "./flushes.ts"
-import { sstablePath } from "../directory/data-directory.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
 import type { SSTableFiles } from "./sstable-files.ts"
-import type { SSTable } from "../sstable/sstable.ts"
 import { backgroundThreads } from "./store-options.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
@@ -34,14 +31,10 @@ import { sstablesBehind } from "../compaction/backlog.ts"
 import { compactionTable, memtableMinTimestamp, optionsOf } from "./compaction-inputs.ts"
 import type { ForgottenRow } from "../compaction/forgotten-rows.ts"
 import { CompactionControl } from "../compaction/pace.ts"
-import { hasLatecomers, mayHaveLatecomers } from "./latecomers.ts"
-import { isOwed, purgeTimes, takeFence } from "./purge-fence.ts"
-import type { PurgeResult } from "../compaction/purger.ts"
+import { purgeTimes } from "./purge-fence.ts"
 import { chooseCompaction, chooseMajor } from "../compaction/strategy.ts"
-import { TokenSet } from "../compaction/token-set.ts"
 import type { WriteThrottle } from "./write-throttle.ts"
-
-import type { CompactResult } from "../jobs/compact.ts"
+import { CompactionRunner, type Task } from "./compaction-runner.ts"
 
 const LOOK_EVERY_MS = 60_000
 /** Of the look at all tables: some milliseconds. */
@@ -50,27 +43,6 @@ const TABLES_PER_TURN = 200
 const FAR_LARGER = 3
 /** In the shares of the throughput, where others have 1. */
 const FAR_LARGER_WEIGHT = 1 / 8
-/** How often, and how many times, obligations that stand in the way are waited for. */
-const OWED_WAIT_MS = 100
-const OWED_WAITS = 50
-/** After a result was thrown away the table is compacted without purging for so long. */
-const NO_PURGE_MS = 60_000
-
-/** One compaction that runs. */
-interface Task {
-  readonly id: string
-  readonly table: TableStore
-  readonly choice: Choice
-  /** As it was when it was chosen. */
-  readonly strategy: string
-  readonly inputs: readonly SSTable[]
-  readonly bytes: number
-  /** See ManifestSSTable: of the inputs together. */
-  readonly arrivedBy: number
-  readonly startedAtMicros: number
-  readonly control: CompactionControl
-  readonly ended: Promise<void>
-}
 
 export class Compactor {
   readonly #state: StoreState
@@ -78,23 +50,30 @@ export class Compactor {
   readonly #flushes: Flushes
   readonly #throttle: WriteThrottle
   readonly #background: Background
+  readonly #runner: CompactionRunner
   readonly #running = new Set<Task>()
   /** Tables to look at, in order. */
   readonly #wanted = new Set<TableStore>()
   /** Tables that somebody compacts by hand: nothing else is begun in them. */
   readonly #reserved = new Set<TableStore>()
-  /** Until when, on the monotonic clock, a table is compacted without purging; and when it was last looked through for expired SSTables. */
-  readonly #noPurgeUntilMs = new WeakMap<TableStore, number>()
+  /** When, on the monotonic clock, a table was last looked through for expired SSTables. */
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
   #lastId = 0
   #timer: Timer | null = null
 
-  constructor(state: StoreState, files: SSTableFiles, flushes: Flushes, throttle: WriteThrottle, background: Background) {
+  constructor(
+    state: StoreState,
+    files: SSTableFiles,
+    flushes: Flushes,
+    throttle: WriteThrottle,
+    background: Background,
+  ) {
     this.#state = state
     this.#files = files
     this.#flushes = flushes
     this.#throttle = throttle
     this.#background = background
+    this.#runner = new CompactionRunner(state, files, flushes, background)
   }
 
   /** Begins to look at all tables now and then. */
@@ -138,7 +117,9 @@ export class Compactor {
 
   /** Gives up the compaction with the id, or all; their inputs stay. Cleanups and scrubs of views go on. Returns how many. */
   interrupt(id: string | null): number {
-    const chosen = [...this.#running].filter((task) => (id ?? task.id) === task.id && (task.choice.owned ?? task.choice.forgotten) === undefined)
+    const chosen = [...this.#running].filter(
+      (task) => (id ?? task.id) === task.id && (task.choice.owned ?? task.choice.forgotten) === undefined,
+    )
     for (const { control } of chosen) control.stop()
     return chosen.length
   }
@@ -149,7 +130,10 @@ export class Compactor {
     this.#pump()
     // While an operator has the table nothing else is compacted in it, so slower writers would not help it to catch up.
     const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
-    this.setBacklog(table, counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes))
+    this.setBacklog(
+      table,
+      counted.length < 2 ? 0 : sstablesBehind(counted, optionsOf(table), this.#state.options.memtableSpaceBytes),
+    )
     if (table.sstablesBehind > 0) this.#overtake(table)
   }
 
@@ -164,13 +148,23 @@ export class Compactor {
     // This choice may come to nothing: it must not use up the look for expired SSTables.
     const choice = this.#choose(table, false)
     if (choice === null) return
-    const bytes = table.sstables.reduce((sum, sstable) => sum + (choice.inputs.includes(sstable.number) ? sstable.bytes : 0), 0)
-    if ([...this.#running].every((task) => task.bytes > FAR_LARGER * bytes)) this.#inBackground(this.#begin(table, choice))
+    const bytes = table.sstables.reduce(
+      (sum, sstable) => sum + (choice.inputs.includes(sstable.number) ? sstable.bytes : 0),
+      0,
+    )
+    if ([...this.#running].every((task) => task.bytes > FAR_LARGER * bytes))
+      this.#inBackground(this.#begin(table, choice))
   }
 
   running(): RunningCompaction[] {
     return [...this.#running].map(({ id, table, choice, bytes, control, startedAtMicros }) => ({
-      id, table: table.id, reason: choice.reason, totalBytes: bytes, doneBytes: Math.min(control.bytesRead, bytes), startedAtMicros, inputs: choice.inputs.length,
+      id,
+      table: table.id,
+      reason: choice.reason,
+      totalBytes: bytes,
+      doneBytes: Math.min(control.bytesRead, bytes),
+      startedAtMicros,
+      inputs: choice.inputs.length,
     }))
   }
 
@@ -178,7 +172,8 @@ export class Compactor {
   async major(table: TableStore): Promise<void> {
     this.#reserved.add(table)
     try {
-      while (this.#runningIn(table).length > 0) await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
+      while (this.#runningIn(table).length > 0)
+        await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
       const choices = this.#background.isClosed ? [] : chooseMajor(this.#tablesOf(table), optionsOf(table))
       await Promise.all(choices.map((choice) => this.#begin(table, choice).ended))
     } finally {
@@ -195,17 +190,20 @@ export class Compactor {
   async cleanUp(table: TableStore, ownedNow: () => readonly TokenRange[] | null): Promise<void> {
     this.#reserved.add(table)
     try {
-      while (this.#runningIn(table).length > 0) await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
+      while (this.#runningIn(table).length > 0)
+        await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
       const owned = ownedNow()
       const scope = owned === null ? { owned: [FULL_RANGE], isRewrite: true } : { owned }
       let failure: unknown = null
       for (const one of this.#tablesOf(table)) {
         if (this.#background.isClosed) break
         // On a full disk, a later SSTable may make room for the next attempt at this one.
-        await this.#begin(table, merge("cleanup", [one], { level: one.level, ...scope })).ended.catch((error: unknown) => {
-          if (kindOfError(error) !== "expected") throw error
-          failure ??= error
-        })
+        await this.#begin(table, merge("cleanup", [one], { level: one.level, ...scope })).ended.catch(
+          (error: unknown) => {
+            if (kindOfError(error) !== "expected") throw error
+            failure ??= error
+          },
+        )
       }
       if (failure !== null) throw failure
     } finally {
@@ -218,19 +216,30 @@ export class Compactor {
    * Takes rows out of the SSTables there are, all in one change of the manifest. `begin` is called when no other compaction of the table
    * runs, and says which: what comes after it, also of the same rows, stays. `ready` is waited for before anything is taken out.
    */
-  async forget(table: TableStore, begin: () => { readonly rows: readonly ForgottenRow[]; readonly ready: () => Promise<void> }): Promise<void> {
+  async forget(
+    table: TableStore,
+    begin: () => { readonly rows: readonly ForgottenRow[]; readonly ready: () => Promise<void> },
+  ): Promise<void> {
     this.#reserved.add(table)
     try {
-      while (this.#runningIn(table).length > 0) await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
+      while (this.#runningIn(table).length > 0)
+        await Promise.allSettled(this.#runningIn(table).map(({ ended }) => ended))
       if (this.#background.isClosed) return
       const { rows, ready } = begin()
-      const having = new Set(table.sstables.filter(({ filter }) => rows.some(({ token }) => filter.mayContain(token.high, token.low))).map(({ number }) => number))
+      const having = new Set(
+        table.sstables
+          .filter(({ filter }) => rows.some(({ token }) => filter.mayContain(token.high, token.low)))
+          .map(({ number }) => number),
+      )
       const inputs = this.#tablesOf(table).filter(({ number }) => having.has(number))
       const { generation } = table
       await ready()
       if (inputs.length === 0 || this.#background.isClosed || table.generation !== generation) return
       const [only] = inputs
-      await this.#begin(table, merge("scrub", inputs, { level: only !== undefined && inputs.length === 1 ? only.level : 0, forgotten: rows })).ended
+      await this.#begin(
+        table,
+        merge("scrub", inputs, { level: only !== undefined && inputs.length === 1 ? only.level : 0, forgotten: rows }),
+      ).ended
     } finally {
       this.#reserved.delete(table)
       this.look(table)
@@ -255,37 +264,63 @@ export class Compactor {
     if (!options.enabled || table.sstables.length === 0) return null
     const { clock } = this.#state
     const nowMs = clock.monotonicMs()
-    const everyMs = 1000 * (options.strategy === "TimeWindowCompactionStrategy" ? options.windows.expiredCheckSeconds : options.strategy === "UnifiedCompactionStrategy" ? options.unified.expiredCheckSeconds : 600)
-    const checkExpired = mayCheckExpired && nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
+    const everyMs =
+      1000 *
+      (options.strategy === "TimeWindowCompactionStrategy"
+        ? options.windows.expiredCheckSeconds
+        : options.strategy === "UnifiedCompactionStrategy"
+          ? options.unified.expiredCheckSeconds
+          : 600)
+    const checkExpired =
+      mayCheckExpired && nowMs - (this.#checkedExpiredMs.get(table) ?? Number.NEGATIVE_INFINITY) >= everyMs
     if (checkExpired) this.#checkedExpiredMs.set(table, nowMs)
     return chooseCompaction(this.#tablesOf(table), options, {
       ...purgeTimes(table, Math.floor(clock.nowMicros() / 1e6), this.#state.events),
-      memtableMinTimestamp: memtableMinTimestamp(table), flushBytes: this.#state.options.memtableSpaceBytes, checkExpired,
+      memtableMinTimestamp: memtableMinTimestamp(table),
+      flushBytes: this.#state.options.memtableSpaceBytes,
+      checkExpired,
     })
   }
 
   #tablesOf(table: TableStore): CompactionTable[] {
     const busy = new Set(this.#runningIn(table).flatMap(({ inputs }) => inputs))
-    return table.sstables.map((sstable) => compactionTable(sstable, table.places.get(sstable.number) as ManifestSSTable, busy.has(sstable)))
+    return table.sstables.map((sstable) =>
+      compactionTable(sstable, table.places.get(sstable.number) as ManifestSSTable, busy.has(sstable)),
+    )
   }
 
   #inBackground({ ended, control }: Task): void {
-    this.#background.run(() => ended.catch((error: unknown) => {
-      if (!control.isStopped) throw error
-    }))
+    this.#background.run(() =>
+      ended.catch((error: unknown) => {
+        if (!control.isStopped) throw error
+      }),
+    )
   }
 
   /** Starts it at once; it counts among those that run. */
   #begin(table: TableStore, choice: Choice): Task {
     const inputs = table.sstables.filter(({ number }) => choice.inputs.includes(number))
     assert(inputs.length === choice.inputs.length, "a choice names live SSTables")
-    assert(this.#runningIn(table).every((other) => !other.inputs.some((input) => inputs.includes(input))), "an SSTable is an input of one compaction at most")
+    assert(
+      this.#runningIn(table).every((other) => !other.inputs.some((input) => inputs.includes(input))),
+      "an SSTable is an input of one compaction at most",
+    )
     const done = Promise.withResolvers<void>()
     const { clock } = this.#state
     const task: Task = {
-      id: taskId(++this.#lastId, clock.nowMicros()), table, choice, strategy: optionsOf(table).strategy, inputs, bytes: inputs.reduce((sum, { bytes }) => sum + bytes, 0),
-      arrivedBy: inputs.reduce((latest, { number }) => Math.max(latest, (table.places.get(number) as ManifestSSTable).arrivedBy), 0), startedAtMicros: clock.nowMicros(),
-      control: new CompactionControl(), ended: done.promise,
+      id: taskId(++this.#lastId, clock.nowMicros()),
+      table,
+      choice,
+      strategy: optionsOf(table).strategy,
+      inputs,
+      bytes: inputs.reduce((sum, { bytes }) => sum + bytes, 0),
+      arrivedBy: inputs.reduce(
+        (latest, { number }) => Math.max(latest, (table.places.get(number) as ManifestSSTable).arrivedBy),
+        0,
+      ),
+      startedAtMicros: clock.nowMicros(),
+      control: new CompactionControl(),
+      ended: done.promise,
     }
     this.#running.add(task)
     this.#shareThroughput()
@@ -293,7 +328,7 @@ export class Compactor {
       this.#running.delete(task)
       this.#shareThroughput()
     }
-    this.#run(task).then(
+    this.#runner.run(task).then(
       () => {
         end()
         // To the end of the line: a table that always has work must not keep the others waiting.
@@ -320,177 +355,6 @@ export class Compactor {
     const unit = this.limitBytes / tasks.reduce((sum, task) => sum + weightOf(task), 0)
     for (const task of this.#running) task.control.bytesPerSecond = unit * weightOf(task)
   }
-
-  #run(task: Task): Promise<void> {
-    switch (task.choice.kind) {
-      case "merge":
-        return this.#merge(task)
-      case "drop":
-        return this.#drop(task)
-      case "move":
-        return this.#move(task)
-    }
-  }
-
-  async #merge(task: Task): Promise<void> {
-    const { table, choice, inputs, control } = task
-    const { generation } = table
-    const { jobs, events, options: { partitionLimits, maxBlockBytes } } = this.#state
-    const directory = await this.#files.directory(table)
-    // From here to the job's start nothing waits: what it is to read is what is pinned.
-    const known = new Set(table.sstables)
-    const unpin = this.#files.removals.pin(table.sstables.map(({ path }) => path))
-    try {
-      const count = 1 + choice.boundaries.length + Math.ceil((2 * task.bytes) / choice.maxOutputBytes)
-      const firstNumber = this.#files.reserve(count)
-      const spec = {
-        table: table.schema.descriptor, inputs: inputs.map(({ path }) => path), control: control.shared,
-        partitionLimits, maxBlockBytes,
-        output: { directory, firstNumber, count, maxOutputBytes: choice.maxOutputBytes, boundaries: choice.boundaries },
-        purge: choice.owned === undefined && choice.forgotten === undefined && this.#mayPurge(table) ? this.#fence(table, inputs) : null,
-        ...(choice.owned === undefined || choice.isRewrite === true ? {} : { owned: choice.owned }),
-        ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
-      }
-      const result = await unlessCleared(table, generation, jobs.run("compact", spec, this.#background.signal))
-      if (result === null || result.isUnchanged === true) return
-      for (const { number, summary } of result.written) {
-        for (const large of summary.largePartitions) events.largePartition?.(table.schema, sstablePath(directory, number), large)
-      }
-      const opened: SSTable[] = []
-      const { changes } = table
-      // A write that comes behind the look for latecomers may leave the shadow of what is purged.
-      const mayUncover = (purged: PurgeResult): boolean => table.changes !== changes && mayHaveLatecomers(table, purged, known)
-      let isLive = false
-      try {
-        // All that can fail comes before the manifest's change, behind which there is no way back: the inputs would be served on,
-        // and the outputs be live after a restart, without what was purged. All that takes long comes before the last look.
-        for (const { number } of result.written) {
-          // Its files may be gone.
-          if (table.generation !== generation) return
-          opened.push(await this.#files.openInTurns(table, number))
-        }
-        const isRight = result.purged === null || (await this.#isStillRight(table, result.purged, known))
-        isLive = isRight && (await this.#install(task, generation, result, opened, mayUncover))
-      } finally {
-        if (!isLive) this.#discard(table, result, opened)
-      }
-      if (isLive) this.#report(task, result.written.reduce((sum, { summary }) => sum + summary.bytes, 0), result.merged)
-    } finally {
-      unpin()
-    }
-  }
-
-  #mayPurge(table: TableStore): boolean {
-    return table.filesAside === 0 && table.openCopies === 0 && this.#state.clock.monotonicMs() >= (this.#noPurgeUntilMs.get(table) ?? Number.NEGATIVE_INFINITY)
-  }
-
-  #fence(table: TableStore, inputs: readonly SSTable[]): ReturnType<typeof takeFence> {
-    const { clock, events } = this.#state
-    return takeFence({ table, inputs, options: optionsOf(table), nowSeconds: Math.floor(clock.nowMicros() / 1e6), longestWaitMs: this.#flushes.longestWaitMs, events })
-  }
-
-  /** See 2. at the top. Nothing may happen between the last look and the manifest's change that is not harmless: see docs/decisions/0008. */
-  async #isStillRight(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
-    const { clock, events } = this.#state
-    // From here on writes that are too late are marked; those that came before are looked for.
-    if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
-    let isRight = table.openCopies === 0 && !(await hasLatecomers(table, purged, known, () => clock.sleep(0)))
-    for (let left = OWED_WAITS; isRight && isOwed(table, purged, events); left--) {
-      if (left === 0 || this.#background.isClosed) isRight = false
-      else await clock.sleep(OWED_WAIT_MS)
-    }
-    if (!isRight) this.#noPurgeUntilMs.set(table, clock.monotonicMs() + NO_PURGE_MS)
-    return isRight
-  }
-
-  /** False: the table was truncated or dropped meanwhile. */
-  async #install(
-    task: Task, generation: number, { written, purged }: CompactResult, opened: readonly SSTable[], mayUncover: (purged: PurgeResult) => boolean,
-  ): Promise<boolean> {
-    const { table, choice, inputs, arrivedBy } = task
-    const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
-    const added = written.map(({ number }): ManifestSSTable => ({ number, level: choice.level, arrivedBy, createdAt: nowSeconds }))
-    const chosen = new Set(choice.inputs)
-    const isLive = await this.#files.commit(table, generation, {
-      sstables: (old) => replace(old, ({ number }) => chosen.has(number), added), purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
-    })
-    if (!isLive) return false
-    for (const place of added) table.places.set(place.number, place)
-    if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayUncover(purged))) table.observed?.lost()
-    else if (purged !== null) table.observed?.purged()
-    table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
-    if (choice.owned !== undefined) table.watches.all()
-    else if (purged !== null) table.watches.purged(purged.tokens)
-    this.#files.remove(table, inputs)
-    return true
-  }
-
-  /** Outputs that do not count. The manifest may name them, if it was refused half-way: they go when it does not. */
-  #discard(table: TableStore, { written }: CompactResult, opened: readonly SSTable[]): void {
-    for (const sstable of opened) sstable.retire()
-    for (const { number } of written) this.#files.removals.add(table.id, number)
-    this.#files.removals.run()
-  }
-
-  /** Tables of which nothing is alive any more: fenced as if they had been purged. */
-  async #drop(task: Task): Promise<void> {
-    const { table, inputs, choice } = task
-    const { generation } = table
-    const fence = this.#mayPurge(table) ? this.#fence(table, inputs) : null
-    if (fence === null || anyOwed(fence.fenced, inputs)) return
-    const chosen = new Set(choice.inputs)
-    const purgedUpTo = inputs.reduce((highest, { statistics }) => (BigInt(statistics.maxTimestamp) > highest ? BigInt(statistics.maxTimestamp) : highest), -(2n ** 63n))
-    if (table.schema.views.length > 0) table.late.raise(purgedUpTo)
-    const wasCommitted = await this.#files.commit(table, generation, { sstables: (old) => old.filter(({ number }) => !chosen.has(number)), purgedUpTo })
-    if (!wasCommitted) return
-    table.sstables = table.sstables.filter((other) => !inputs.includes(other))
-    table.watches.all()
-    table.observed?.lost()
-    this.#files.remove(table, inputs)
-    this.#report(task, 0, [])
-  }
-
-  /** To another level as it is. */
-  async #move({ table, choice }: Task): Promise<void> {
-    const { generation } = table
-    const chosen = new Set(choice.inputs)
-    const moved = (place: ManifestSSTable): ManifestSSTable => (chosen.has(place.number) ? { ...place, level: choice.level } : place)
-    if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved) }))) return
-    for (const [number, place] of table.places) table.places.set(number, moved(place))
-  }
-
-  #report(task: Task, bytesOut: number, merged: readonly number[]): void {
-    const { id, table, bytes, choice, strategy, startedAtMicros } = task
-    const { clock, events } = this.#state
-    const record: CompactionRecord = {
-      id, keyspace: table.schema.keyspace, table: table.schema.name, reason: choice.reason, bytesIn: bytes, bytesOut, merged,
-      strategy, startedAtMicros, endedAtMicros: clock.nowMicros(),
-    }
-    events.compacted?.(record)
-  }
-}
-
-/** The job's result; null when it failed because the table was truncated or dropped under it, with its files. */
-async function unlessCleared<T>(table: TableStore, generation: number, job: Promise<T>): Promise<T | null> {
-  try {
-    return await job
-  } catch (error) {
-    if (table.generation !== generation) return null
-    throw error
-  }
-}
-
-/** The outputs in the place of the newest input. */
-function replace<T>(all: readonly T[], isInput: (item: T) => boolean, outputs: readonly T[]): T[] {
-  const first = all.findIndex(isInput)
-  return [...all.slice(0, first), ...outputs, ...all.slice(first).filter((item) => !isInput(item))]
-}
-
-/** Whether one of the fenced partitions may be in one of the tables. */
-function anyOwed(fenced: Int32Array, inputs: readonly SSTable[]): boolean {
-  const tokens = new TokenSet(fenced)
-  for (let index = 0; index < tokens.size; index++) if (inputs.some(({ filter }) => filter.mayContain(tokens.high(index), tokens.low(index)))) return true
-  return false
 }
 
 /** 32 hexadecimal digits that no other task of this start of the store has. */

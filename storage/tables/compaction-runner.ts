@@ -1,0 +1,289 @@
+// Runs one compaction that the Compactor has chosen: a merge, a drop of expired SSTables, or a move to another level.
+// It takes the purge fence, checks the result against it, and commits the change to the manifest. These are steps 2
+// and 3 in the header of compactor.ts.
+import type { CompactionRecord } from "../../data/local-store.ts"
+import { toBigInt } from "../../data/timestamp.ts"
+import type { Background } from "./background.ts"
+import type { Flushes } from "./flushes.ts"
+import { sstablePath } from "../directory/data-directory.ts"
+import type { ManifestSSTable } from "../directory/manifest.ts"
+import type { SSTableFiles } from "./sstable-files.ts"
+import type { SSTable } from "../sstable/sstable.ts"
+import type { StoreState } from "./store-state.ts"
+import type { TableStore } from "./table-store.ts"
+import type { Choice } from "../compaction/choice.ts"
+import { optionsOf } from "./compaction-inputs.ts"
+import type { CompactionControl } from "../compaction/pace.ts"
+import { hasLatecomers, mayHaveLatecomers } from "./latecomers.ts"
+import { isOwed, takeFence } from "./purge-fence.ts"
+import type { PurgeResult } from "../compaction/purger.ts"
+import { TokenSet } from "../compaction/token-set.ts"
+import type { CompactResult, CompactSpec } from "../jobs/compact.ts"
+
+/** How often, and how many times, obligations that stand in the way are waited for. */
+const OWED_WAIT_MS = 100
+const OWED_WAITS = 50
+/** After a result was thrown away the table is compacted without purging for so long. */
+const NO_PURGE_MS = 60_000
+
+/** One compaction that runs. */
+export interface Task {
+  readonly id: string
+  readonly table: TableStore
+  readonly choice: Choice
+  /** As it was when it was chosen. */
+  readonly strategy: string
+  readonly inputs: readonly SSTable[]
+  readonly bytes: number
+  /** See ManifestSSTable: of the inputs together. */
+  readonly arrivedBy: number
+  readonly startedAtMicros: number
+  readonly control: CompactionControl
+  readonly ended: Promise<void>
+}
+
+export class CompactionRunner {
+  readonly #state: StoreState
+  readonly #files: SSTableFiles
+  readonly #flushes: Flushes
+  readonly #background: Background
+  /** Until when, on the monotonic clock, a table is compacted without purging. */
+  readonly #noPurgeUntilMs = new WeakMap<TableStore, number>()
+
+  constructor(state: StoreState, files: SSTableFiles, flushes: Flushes, background: Background) {
+    this.#state = state
+    this.#files = files
+    this.#flushes = flushes
+    this.#background = background
+  }
+
+  run(task: Task): Promise<void> {
+    switch (task.choice.kind) {
+      case "merge":
+        return this.#merge(task)
+      case "drop":
+        return this.#drop(task)
+      case "move":
+        return this.#move(task)
+    }
+  }
+
+  async #merge(task: Task): Promise<void> {
+    const { table } = task
+    const { generation } = table
+    const { jobs, events } = this.#state
+    const directory = await this.#files.directory(table)
+    // From here to the job's start nothing waits: what it is to read is what is pinned.
+    const known = new Set(table.sstables)
+    const unpin = this.#files.removals.pin(table.sstables.map(({ path }) => path))
+    try {
+      const spec = this.#mergeSpec(task, directory)
+      const result = await unlessCleared(table, generation, jobs.run("compact", spec, this.#background.signal))
+      if (result === null || result.isUnchanged === true) return
+      for (const { number, summary } of result.written) {
+        for (const large of summary.largePartitions)
+          events.largePartition?.(table.schema, sstablePath(directory, number), large)
+      }
+      const opened: SSTable[] = []
+      const { changes } = table
+      // A write that comes behind the look for latecomers may leave the shadow of what is purged.
+      const mayUncover = (purged: PurgeResult): boolean =>
+        table.changes !== changes && mayHaveLatecomers(table, purged, known)
+      let isLive = false
+      try {
+        // All that can fail comes before the manifest's change, behind which there is no way back: the inputs would be served on,
+        // and the outputs be live after a restart, without what was purged. All that takes long comes before the last look.
+        for (const { number } of result.written) {
+          // Its files may be gone.
+          if (table.generation !== generation) return
+          opened.push(await this.#files.openInTurns(table, number))
+        }
+        const isRight = result.purged === null || (await this.#isStillRight(table, result.purged, known))
+        isLive = isRight && (await this.#install(task, generation, result, opened, mayUncover))
+      } finally {
+        if (!isLive) this.#discard(table, result, opened)
+      }
+      if (isLive)
+        this.#report(
+          task,
+          result.written.reduce((sum, { summary }) => sum + summary.bytes, 0),
+          result.merged,
+        )
+    } finally {
+      unpin()
+    }
+  }
+
+  /** Reserves the numbers of the outputs, takes the purge fence, and describes the merge for the job. */
+  #mergeSpec(task: Task, directory: string): CompactSpec {
+    const { table, choice, inputs, control } = task
+    const { partitionLimits, maxBlockBytes } = this.#state.options
+    const count = 1 + choice.boundaries.length + Math.ceil((2 * task.bytes) / choice.maxOutputBytes)
+    const firstNumber = this.#files.reserve(count)
+    return {
+      table: table.schema.descriptor,
+      inputs: inputs.map(({ path }) => path),
+      control: control.shared,
+      partitionLimits,
+      maxBlockBytes,
+      output: { directory, firstNumber, count, maxOutputBytes: choice.maxOutputBytes, boundaries: choice.boundaries },
+      purge:
+        choice.owned === undefined && choice.forgotten === undefined && this.#mayPurge(table)
+          ? this.#fence(table, inputs)
+          : null,
+      ...(choice.owned === undefined || choice.isRewrite === true ? {} : { owned: choice.owned }),
+      ...(choice.forgotten === undefined ? {} : { forgotten: choice.forgotten }),
+    }
+  }
+
+  #mayPurge(table: TableStore): boolean {
+    return (
+      table.filesAside === 0 &&
+      table.openCopies === 0 &&
+      this.#state.clock.monotonicMs() >= (this.#noPurgeUntilMs.get(table) ?? Number.NEGATIVE_INFINITY)
+    )
+  }
+
+  #fence(table: TableStore, inputs: readonly SSTable[]): ReturnType<typeof takeFence> {
+    const { clock, events } = this.#state
+    return takeFence({
+      table,
+      inputs,
+      options: optionsOf(table),
+      nowSeconds: Math.floor(clock.nowMicros() / 1e6),
+      longestWaitMs: this.#flushes.longestWaitMs,
+      events,
+    })
+  }
+
+  /** See 2. at the top of compactor.ts. Nothing may happen between the last look and the manifest's change that is not harmless: see docs/decisions/0008. */
+  async #isStillRight(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
+    const { clock, events } = this.#state
+    // From here on writes that are too late are marked; those that came before are looked for.
+    if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
+    let isRight = table.openCopies === 0 && !(await hasLatecomers(table, purged, known, () => clock.sleep(0)))
+    for (let left = OWED_WAITS; isRight && isOwed(table, purged, events); left--) {
+      if (left === 0 || this.#background.isClosed) isRight = false
+      else await clock.sleep(OWED_WAIT_MS)
+    }
+    if (!isRight) this.#noPurgeUntilMs.set(table, clock.monotonicMs() + NO_PURGE_MS)
+    return isRight
+  }
+
+  /** False: the table was truncated or dropped meanwhile. */
+  async #install(
+    task: Task,
+    generation: number,
+    { written, purged }: CompactResult,
+    opened: readonly SSTable[],
+    mayUncover: (purged: PurgeResult) => boolean,
+  ): Promise<boolean> {
+    const { table, choice, inputs, arrivedBy } = task
+    const nowSeconds = Math.floor(this.#state.clock.nowMicros() / 1e6)
+    const added = written.map(({ number }): ManifestSSTable => ({
+      number,
+      level: choice.level,
+      arrivedBy,
+      createdAt: nowSeconds,
+    }))
+    const chosen = new Set(choice.inputs)
+    const isLive = await this.#files.commit(table, generation, {
+      sstables: (old) => replace(old, ({ number }) => chosen.has(number), added),
+      purgedUpTo: purged === null ? null : toBigInt(purged.maxHigh, purged.maxLow),
+    })
+    if (!isLive) return false
+    for (const place of added) table.places.set(place.number, place)
+    if (choice.owned !== undefined || choice.forgotten !== undefined || (purged !== null && mayUncover(purged)))
+      table.observed?.lost()
+    else if (purged !== null) table.observed?.purged()
+    table.sstables = replace(table.sstables, (other) => inputs.includes(other), opened)
+    if (choice.owned !== undefined) table.watches.all()
+    else if (purged !== null) table.watches.purged(purged.tokens)
+    this.#files.remove(table, inputs)
+    return true
+  }
+
+  /** Outputs that do not count. The manifest may name them, if it was refused half-way: they go when it does not. */
+  #discard(table: TableStore, { written }: CompactResult, opened: readonly SSTable[]): void {
+    for (const sstable of opened) sstable.retire()
+    for (const { number } of written) this.#files.removals.add(table.id, number)
+    this.#files.removals.run()
+  }
+
+  /** Tables of which nothing is alive any more: fenced as if they had been purged. */
+  async #drop(task: Task): Promise<void> {
+    const { table, inputs, choice } = task
+    const { generation } = table
+    const fence = this.#mayPurge(table) ? this.#fence(table, inputs) : null
+    if (fence === null || anyOwed(fence.fenced, inputs)) return
+    const chosen = new Set(choice.inputs)
+    const purgedUpTo = inputs.reduce(
+      (highest, { statistics }) =>
+        BigInt(statistics.maxTimestamp) > highest ? BigInt(statistics.maxTimestamp) : highest,
+      -(2n ** 63n),
+    )
+    if (table.schema.views.length > 0) table.late.raise(purgedUpTo)
+    const wasCommitted = await this.#files.commit(table, generation, {
+      sstables: (old) => old.filter(({ number }) => !chosen.has(number)),
+      purgedUpTo,
+    })
+    if (!wasCommitted) return
+    table.sstables = table.sstables.filter((other) => !inputs.includes(other))
+    table.watches.all()
+    table.observed?.lost()
+    this.#files.remove(table, inputs)
+    this.#report(task, 0, [])
+  }
+
+  /** To another level as it is. */
+  async #move({ table, choice }: Task): Promise<void> {
+    const { generation } = table
+    const chosen = new Set(choice.inputs)
+    const moved = (place: ManifestSSTable): ManifestSSTable =>
+      chosen.has(place.number) ? { ...place, level: choice.level } : place
+    if (!(await this.#files.commit(table, generation, { sstables: (old) => old.map(moved) }))) return
+    for (const [number, place] of table.places) table.places.set(number, moved(place))
+  }
+
+  #report(task: Task, bytesOut: number, merged: readonly number[]): void {
+    const { id, table, bytes, choice, strategy, startedAtMicros } = task
+    const { clock, events } = this.#state
+    const record: CompactionRecord = {
+      id,
+      keyspace: table.schema.keyspace,
+      table: table.schema.name,
+      reason: choice.reason,
+      bytesIn: bytes,
+      bytesOut,
+      merged,
+      strategy,
+      startedAtMicros,
+      endedAtMicros: clock.nowMicros(),
+    }
+    events.compacted?.(record)
+  }
+}
+
+/** The job's result; null when it failed because the table was truncated or dropped under it, with its files. */
+async function unlessCleared<T>(table: TableStore, generation: number, job: Promise<T>): Promise<T | null> {
+  try {
+    return await job
+  } catch (error) {
+    if (table.generation !== generation) return null
+    throw error
+  }
+}
+
+/** The outputs in the place of the newest input. */
+function replace<T>(all: readonly T[], isInput: (item: T) => boolean, outputs: readonly T[]): T[] {
+  const first = all.findIndex(isInput)
+  return [...all.slice(0, first), ...outputs, ...all.slice(first).filter((item) => !isInput(item))]
+}
+
+/** Whether one of the fenced partitions may be in one of the tables. */
+function anyOwed(fenced: Int32Array, inputs: readonly SSTable[]): boolean {
+  const tokens = new TokenSet(fenced)
+  for (let index = 0; index < tokens.size; index++)
+    if (inputs.some(({ filter }) => filter.mayContain(tokens.high(index), tokens.low(index)))) return true
+  return false
+}
