@@ -1,13 +1,10 @@
 // The command line. Heavy modules are loaded by the command that needs them.
 import { existsSync } from "node:fs"
-import { isIP } from "node:net"
-import { Command, InvalidArgumentError, Option } from "commander"
-import { DEFAULT_TIMEOUTS } from "../coordinator/requests/coordinator-deps.ts"
-import { DEFAULT_SLOW_QUERY_MS } from "../coordinator/requests/slow-queries.ts"
-import { type GuardrailSettings, parseGuardrail } from "../coordinator/guardrails/guardrail-settings.ts"
-import { MAX_ACTIVITY } from "../coordinator/statements/activity-log.ts"
+import { Command, InvalidArgumentError } from "commander"
+import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../cql/scripts/script-host.ts"
 import { ipv4 } from "./options/address-option.ts"
+import { addNodeOptions } from "./options/node-options.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { integer } from "./options/integer-option.ts"
 import { DEFAULTS, type NodeConfig } from "../node/settings/config.ts"
@@ -17,7 +14,11 @@ import { type StorageWords, addStorageOptions, storageSettings } from "../node/s
 
 /** Runs the command in `argv` (as process.argv); sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
-  const program = new Command("belvedere").description("A distributed wide-column store with Cassandra's language").showHelpAfterError("(--help lists the options)").enablePositionalOptions().version(ownVersion())
+  const program = new Command("belvedere")
+    .description("A distributed wide-column store with Cassandra's language")
+    .showHelpAfterError("(--help lists the options)")
+    .enablePositionalOptions()
+    .version(ownVersion())
   addStart(program)
   addNode(program)
   addWords(program, "cqlsh", "run cqlsh with the words given", async (words: string[]) => {
@@ -26,29 +27,15 @@ export async function main(argv: readonly string[]): Promise<void> {
   addWords(program, "shell", "run CQL statements without the real cqlsh: shell --help", async (words: string[]) => {
     process.exitCode = await (await import("./shell/shell.ts")).runShell(words)
   })
-  addWords(program, "cluster", "command a local cluster that runs in another terminal: cluster --help", async (words: string[]) => {
-    await (await import("./local/cluster-command.ts")).runClusterCommand(words)
-  })
-  addWords(program, "fault", "break a local cluster that runs in another terminal: fault --help", async (words: string[]) => {
-    await (await import("./local/fault-command.ts")).runFaultCommand(words)
-  })
-  addWords(program, "simulate", "run a whole cluster under one seed, with load and faults: simulate --help", async (words: string[]) => {
-    await (await import("./simulate/simulate-command.ts")).runSimulateCommand(words)
-  })
-  addWords(program, "scenario", "run scenario files on the simulator, processes or containers: scenario --help", async (words: string[]) => {
-    await (await import("./simulate/scenario-command.ts")).runScenarioCommand(words)
-  })
-  program
-    .command("watch")
-    .description("show a local cluster that runs in another terminal, live")
-    .option("--data <directory>", "where the cluster keeps its data", directoryPath, ".belvedere")
-    .option("--once", "show it once and end", false)
-    .action(async (options: { data: string; once: boolean }) => {
-      await (await import("./local/watch-command.ts")).runWatch(options.data, options.once)
-    })
-  addWords(program, "view", "verify and repair materialized views, and steer their jobs: view --help", async (words: string[]) => {
-    await (await import("./view-command.ts")).runViewCommand(words)
-  })
+  addTestingCommands(program)
+  addWords(
+    program,
+    "view",
+    "verify and repair materialized views, and steer their jobs: view --help",
+    async (words: string[]) => {
+      await (await import("./view-command.ts")).runViewCommand(words)
+    },
+  )
   addWords(program, "nodetool", "operate one node: nodetool --help", async (words: string[]) => {
     await (await import("./nodetool/nodetool.ts")).runNodetool(words)
   })
@@ -62,6 +49,50 @@ export async function main(argv: readonly string[]): Promise<void> {
       process.exitCode = await (await import("./sstable-dump.ts")).runSSTableDump(file, { keysOnly: options.e })
     })
   await program.parseAsync(await withConfig(argv))
+}
+
+/** Commands that control, simulate or watch a test cluster. */
+function addTestingCommands(program: Command): void {
+  addWords(
+    program,
+    "cluster",
+    "command a local cluster that runs in another terminal: cluster --help",
+    async (words: string[]) => {
+      await (await import("./local/cluster-command.ts")).runClusterCommand(words)
+    },
+  )
+  addWords(
+    program,
+    "fault",
+    "break a local cluster that runs in another terminal: fault --help",
+    async (words: string[]) => {
+      await (await import("./local/fault-command.ts")).runFaultCommand(words)
+    },
+  )
+  addWords(
+    program,
+    "simulate",
+    "run a whole cluster under one seed, with load and faults: simulate --help",
+    async (words: string[]) => {
+      await (await import("./simulate/simulate-command.ts")).runSimulateCommand(words)
+    },
+  )
+  addWords(
+    program,
+    "scenario",
+    "run scenario files on the simulator, processes or containers: scenario --help",
+    async (words: string[]) => {
+      await (await import("./simulate/scenario-command.ts")).runScenarioCommand(words)
+    },
+  )
+  program
+    .command("watch")
+    .description("show a local cluster that runs in another terminal, live")
+    .option("--data <directory>", "where the cluster keeps its data", directoryPath, ".belvedere")
+    .option("--once", "show it once and end", false)
+    .action(async (options: { data: string; once: boolean }) => {
+      await (await import("./local/watch-command.ts")).runWatch(options.data, options.once)
+    })
 }
 
 function addDataCommands(program: Command): void {
@@ -78,7 +109,14 @@ function addDataCommands(program: Command): void {
 
 /** A command that reads its words itself, options and --help among them. */
 function addWords(program: Command, name: string, description: string, run: (words: string[]) => Promise<void>): void {
-  program.command(name).description(description).argument("[words...]").allowUnknownOption().passThroughOptions().helpOption(false).action(run)
+  program
+    .command(name)
+    .description(description)
+    .argument("[words...]")
+    .allowUnknownOption()
+    .passThroughOptions()
+    .helpOption(false)
+    .action(run)
 }
 
 /** `node --config FILE`: the file's settings stand before the other words, which win. */
@@ -90,7 +128,14 @@ async function withConfig(argv: readonly string[]): Promise<string[]> {
   if (path === undefined) return [...argv]
   try {
     const { words: settings, ignored } = (await import("../node/settings/cassandra-yaml.ts")).readCassandraYaml(path)
-    return [runtime, script, command, ...settings, ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]), ...words]
+    return [
+      runtime,
+      script,
+      command,
+      ...settings,
+      ...(ignored.length === 0 ? [] : ["--ignored-settings", ignored.join(", ")]),
+      ...words,
+    ]
   } catch (error) {
     process.stderr.write(`error: ${(error as Error).message}\n`)
     process.exit(1)
@@ -125,48 +170,12 @@ function addNode(program: Command): void {
   const command = program
     .command("node")
     .description("run one node in the foreground")
-    .option("--config <file>", "a cassandra.yaml; options given here win over it")
-    .addOption(new Option("--ignored-settings <names>").hideHelp())
-    .option("--data <directory>", "where the node keeps its data", directoryPath, ".belvedere/node1")
-    .option("--nodes <count>", "so many nodes, one for each core: in node1, node2 ... of the directory, on ports that count up", integer(1, 100), 1)
-    .option("--addresses <list>", "with --nodes: an address for each, and the same client and internode ports", (text) => text.split(",").map(ip))
-    .option("--broadcast-native-address <address>", "where clients are told to find the client port, if it is mapped", ip)
-    .option("--broadcast-native-port <port>", "the same for its number", integer(1, 65535))
-    .option("--address <address>", "address for clients and other nodes", "127.0.0.1")
-    .option("--broadcast-address <address>", "what others are told; the address unless given")
-    .option("--native-address <address>", "address for clients, or 0.0.0.0 for all; the address unless given")
-    .option("--native-port <port>", "client port", integer(1, 65535), DEFAULTS.nativePort)
-    .option("--listen-port <port>", "port between nodes", integer(1, 65535), DEFAULTS.listenPort)
-    .option("--admin-address <address>", "admin HTTP address", "127.0.0.1")
-    .option("--admin-port <port>", "admin HTTP port", integer(1, 65535), DEFAULTS.adminPort)
-    .option("--seeds <list>", "address:port of nodes to join, comma separated; a new cluster begins at the first when all are empty")
-    .option("--begin", "begin a new cluster at once if the data directory is empty")
-    .addOption(new Option("--node-number <number>", "the number that the node asks for when it joins").argParser(integer(1, 65535)).hideHelp())
-    .option("--replace <node>", "address or host id of a dead node whose place this one takes, if the data directory is empty")
-    .addOption(new Option("--on-stale-data <action>", "if the cluster refuses the data directory: stream the data again, or serve from it").choices(["replace", "keep"]))
-    .option("--cluster-name <name>", "nodes of another name are refused", DEFAULTS.clusterName)
-    .option("--release-version <version>", "the release of Cassandra that clients are told", releaseVersion, DEFAULTS.releaseVersion)
-    .option("--data-center <name>", "data centre", DEFAULTS.dataCenter)
-    .option("--rack <name>", "rack", DEFAULTS.rack)
-    .option("--tokens <count>", "tokens of this node when it joins", integer(1, 256), DEFAULTS.tokensPerNode)
-    .option("--no-join-ring", "own no data and only coordinate requests, until nodetool join")
-    .option("--memtable-space <mebibytes>", "memory for rows not yet in SSTables", integer(1, 65536), DEFAULTS.memtableSpaceBytes / 1048576)
-    .option("--no-user-defined-functions", "refuse CREATE FUNCTION, and calls of functions made before")
-    .option("--function-timeout <ms>", "how long user-defined functions may take for one write or one row", integer(1, 60_000), DEFAULT_SCRIPT_LIMITS.failTimeoutMs)
-    .option("--dynamic-data-masking", "let columns be MASKED WITH a function", false)
-    .option("--no-materialized-view-extensions", "refuse views that Cassandra refuses, in its words")
-    .option("--no-auto-snapshot", "truncate and drop tables without a snapshot of them")
-    .option("--no-auto-repair", "repair replicas only when told to")
-    .option("--guardrail <name=value>", `a limit for roles that are no superusers, as in tables_fail_threshold=100; may be repeated`, guardrail)
-    .option("--read-timeout <ms>", "read_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.readMs)
-    .option("--range-timeout <ms>", "range_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.rangeMs)
-    .option("--write-timeout <ms>", "write_request_timeout", integer(1, 3_600_000), DEFAULT_TIMEOUTS.writeMs)
-    .option("--slow-query-timeout <ms>", "requests that take longer are in system_views.slow_queries; 0: none", integer(0, 3_600_000), DEFAULT_SLOW_QUERY_MS)
-    .option("--activity-log <count>", "keep so many of the last statements in system_views.activity", integer(0, MAX_ACTIVITY), 0)
-    .option("--testing", "take faults on the admin port: PUT /faults, POST /fault", false)
-    .addOption(new Option("--faults <json>", "the faults to start with").hideHelp())
-    .addOption(new Option("--log-level <level>", "least level of what is logged").choices(["DEBUG", "INFO", "WARN", "ERROR"]).default("INFO"))
-    .action((options) => runNodes(options, program.args.slice(1)).catch((error: unknown) => command.error(`error: ${(error as Error).message}`)))
+    .action((options) =>
+      runNodes(options, program.args.slice(1)).catch((error: unknown) =>
+        command.error(`error: ${(error as Error).message}`),
+      ),
+    )
+  addNodeOptions(command)
   addStorageOptions(command, integer)
   addSecurityOptions(command)
 }
@@ -219,7 +228,8 @@ async function runNodes(options: NodeOptions, words: readonly string[]): Promise
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
   const isOwn = nodes === 1 && existsSync(`${data}/metadata`)
-  if (!isOwn && existsSync(`${data}/node${nodes + 1}/metadata`)) throw new Error(`${data} has the data of more nodes than ${nodes}: --nodes says how many`)
+  if (!isOwn && existsSync(`${data}/node${nodes + 1}/metadata`))
+    throw new Error(`${data} has the data of more nodes than ${nodes}: --nodes says how many`)
   if (nodes > 1) return (await import("./several-nodes.ts")).runSeveralNodes(config, options, words)
   if (addresses?.includes(config.address) === false) throw new Error("--addresses is for several --nodes")
   await (await import("../node/process/node-process.ts")).runNodeProcess(config)
@@ -264,33 +274,15 @@ function nodeConfig(options: NodeOptions): NodeConfig {
     autoRepair: options.autoRepair,
     hasColumnMasks: options.dynamicDataMasking,
     hasViewExtensions: options.materializedViewExtensions,
-    userDefinedFunctions: options.userDefinedFunctions ? { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: options.functionTimeout } : null,
+    userDefinedFunctions: options.userDefinedFunctions
+      ? { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: options.functionTimeout }
+      : null,
   }
 }
 
 /** `npm start --nodes 5` gives us the 5 alone: npm keeps what stands before its own --. */
 function nodeWord(word: string, before: string[] | undefined): string[] {
-  if (before === undefined && !word.startsWith("-")) throw new InvalidArgumentError("With npm, options stand behind --, as in `npm start -- --nodes 5`.")
+  if (before === undefined && !word.startsWith("-"))
+    throw new InvalidArgumentError("With npm, options stand behind --, as in `npm start -- --nodes 5`.")
   return [...(before ?? []), word]
-}
-
-/** Drivers read numbers out of it, and some fail where there are none. */
-function releaseVersion(text: string): string {
-  if (!/^\d+\.\d+(\.\d+)?(-[\w.-]+)?$/.test(text)) throw new InvalidArgumentError("expected a version such as 5.0.6")
-  return text
-}
-
-function guardrail(text: string, before: GuardrailSettings | undefined): GuardrailSettings {
-  const [, name = "", value = ""] = /^(\w+)=(.*)$/.exec(text) ?? []
-  try {
-    return { ...before, [name]: parseGuardrail(name, value) }
-  } catch (error) {
-    throw new InvalidArgumentError((error as Error).message)
-  }
-}
-
-function ip(text: string): string {
-  if (text === "localhost") return "127.0.0.1"
-  if (isIP(text) === 0) throw new InvalidArgumentError("expected an IP address")
-  return text
 }

@@ -39,10 +39,24 @@ export const SUPERUSER = "cassandra"
 const MEBIBYTE = 1024 * 1024
 
 export const OPEN: SecuritySettings = {
-  hasLogins: false, hasPermissions: false, superuserPassword: null, hashRounds: 10, clientEncryption: null, serverEncryption: null, clusterSecret: null, adminToken: null,
-  maxConnections: Infinity, maxConnectionsPerAddress: Infinity, auditCategories: [],
-  maxRequestsPerSecond: Infinity, maxBytesInFlight: 128 * MEBIBYTE, maxFrameBytes: 16 * MEBIBYTE, idleTimeoutMs: Infinity,
-  checksDataCenters: true, cidrMode: "ENFORCE", checksSuperuserCidrs: false,
+  hasLogins: false,
+  hasPermissions: false,
+  superuserPassword: null,
+  hashRounds: 10,
+  clientEncryption: null,
+  serverEncryption: null,
+  clusterSecret: null,
+  adminToken: null,
+  maxConnections: Infinity,
+  maxConnectionsPerAddress: Infinity,
+  auditCategories: [],
+  maxRequestsPerSecond: Infinity,
+  maxBytesInFlight: 128 * MEBIBYTE,
+  maxFrameBytes: 16 * MEBIBYTE,
+  idleTimeoutMs: Infinity,
+  checksDataCenters: true,
+  cidrMode: "ENFORCE",
+  checksSuperuserCidrs: false,
 }
 
 const PACKAGE = "org.apache.cassandra.auth."
@@ -82,52 +96,124 @@ function count(text: string): number {
   return Number(text)
 }
 
-export function addSecurityOptions(command: Command): void {
-  const oneOf = (...names: string[]) => (text: string): string => {
+/** Returns a parser that accepts one of `names`, with or without Cassandra's package prefix. */
+function oneOf(...names: string[]): (text: string) => string {
+  return (text) => {
     const name = text.startsWith(PACKAGE) ? text.slice(PACKAGE.length) : text
     if (!names.includes(name)) throw new InvalidArgumentError(`expected ${names.join(" or ")}`)
     return name
   }
+}
+
+export function addSecurityOptions(command: Command): void {
+  addAccessOptions(command)
+  addClientLimitOptions(command)
+  addNetworkAuthorizerOptions(command)
+}
+
+function addAccessOptions(command: Command): void {
   command
-    .addOption(new Option("--authenticator <class>", "PasswordAuthenticator: clients log in").argParser(oneOf("AllowAllAuthenticator", "PasswordAuthenticator")).default("AllowAllAuthenticator"))
-    .addOption(new Option("--authorizer <class>", "CassandraAuthorizer: they may do what was granted to them").argParser(oneOf("AllowAllAuthorizer", "CassandraAuthorizer")).default("AllowAllAuthorizer"))
-    .option("--default-superuser", "begin with the role cassandra and the password cassandra, as test suites expect it", false)
-    .option("--client-encryption-options <settings>", "TLS for clients, as in cassandra.yaml: {enabled: true, keystore: node.pem}")
-    .option("--server-encryption-options <settings>", "TLS between nodes: {internode_encryption: all, keystore: node.pem, truststore: ca.pem}")
+    .addOption(
+      new Option("--authenticator <class>", "PasswordAuthenticator: clients log in")
+        .argParser(oneOf("AllowAllAuthenticator", "PasswordAuthenticator"))
+        .default("AllowAllAuthenticator"),
+    )
+    .addOption(
+      new Option("--authorizer <class>", "CassandraAuthorizer: they may do what was granted to them")
+        .argParser(oneOf("AllowAllAuthorizer", "CassandraAuthorizer"))
+        .default("AllowAllAuthorizer"),
+    )
+    .option(
+      "--default-superuser",
+      "begin with the role cassandra and the password cassandra, as test suites expect it",
+      false,
+    )
+    .option(
+      "--client-encryption-options <settings>",
+      "TLS for clients, as in cassandra.yaml: {enabled: true, keystore: node.pem}",
+    )
+    .option(
+      "--server-encryption-options <settings>",
+      "TLS between nodes: {internode_encryption: all, keystore: node.pem, truststore: ca.pem}",
+    )
     .option("--cluster-secret-file <file>", "nodes that do not know the secret in it are refused")
     .option("--admin-token-file <file>", "operations on the admin port take the token in it")
-    .option("--audit-log <categories>", `keep a record of what clients do: all, or some of ${AUDIT_CATEGORIES.join(",")}`, categories)
-    .option("--native-transport-max-concurrent-connections <count>", "more connections of clients are closed at once", count)
+    .option(
+      "--audit-log <categories>",
+      `keep a record of what clients do: all, or some of ${AUDIT_CATEGORIES.join(",")}`,
+      categories,
+    )
+}
+
+function addClientLimitOptions(command: Command): void {
+  command
+    .option(
+      "--native-transport-max-concurrent-connections <count>",
+      "more connections of clients are closed at once",
+      count,
+    )
     .option("--native-transport-max-concurrent-connections-per-ip <count>", "the same for each address", count)
-    .option("--native-transport-max-requests-per-second <count>", "of all clients together; more are refused as overload", count)
-    .option("--native-transport-max-request-data-in-flight <mebibytes>", "of all clients together (default: 128)", count)
+    .option(
+      "--native-transport-max-requests-per-second <count>",
+      "of all clients together; more are refused as overload",
+      count,
+    )
+    .option(
+      "--native-transport-max-request-data-in-flight <mebibytes>",
+      "of all clients together (default: 128)",
+      count,
+    )
     .option("--native-transport-max-frame-size <mebibytes>", "of one request (default: 16)", count)
     .option("--native-transport-idle-timeout <ms>", "connections without a request for so long are closed", count)
-    .option("--network-authorizer <class>", "AllowAllNetworkAuthorizer: ACCESS TO DATACENTERS does not count",
-      oneOf("AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"))
-    .option("--cidr-authorizer <class>", "AllowAllCIDRAuthorizer: ACCESS FROM CIDRS does not count",
-      oneOf("AllowAllCIDRAuthorizer", "CassandraCIDRAuthorizer"))
-    .option("--cidr-authorizer-mode <mode>", "MONITOR: logins from elsewhere are only logged (default: ENFORCE)", oneOf("MONITOR", "ENFORCE"))
+}
+
+function addNetworkAuthorizerOptions(command: Command): void {
+  command
+    .option(
+      "--network-authorizer <class>",
+      "AllowAllNetworkAuthorizer: ACCESS TO DATACENTERS does not count",
+      oneOf("AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer"),
+    )
+    .option(
+      "--cidr-authorizer <class>",
+      "AllowAllCIDRAuthorizer: ACCESS FROM CIDRS does not count",
+      oneOf("AllowAllCIDRAuthorizer", "CassandraCIDRAuthorizer"),
+    )
+    .option(
+      "--cidr-authorizer-mode <mode>",
+      "MONITOR: logins from elsewhere are only logged (default: ENFORCE)",
+      oneOf("MONITOR", "ENFORCE"),
+    )
     .option("--cidr-checks-for-superusers", "ACCESS FROM CIDRS counts for superusers, too")
 }
 
 /** Throws an Error for what does not go together. */
-export function securitySettings({ authenticator, authorizer, defaultSuperuser, ...words }: SecurityWords, environment: NodeJS.ProcessEnv): SecuritySettings {
+export function securitySettings(
+  { authenticator, authorizer, defaultSuperuser, ...words }: SecurityWords,
+  environment: NodeJS.ProcessEnv,
+): SecuritySettings {
   const hasLogins = authenticator === "PasswordAuthenticator"
   const hasPermissions = authorizer === "CassandraAuthorizer"
   if (hasPermissions && !hasLogins) throw new Error("AllowAllAuthenticator can't be used with CassandraAuthorizer")
   const given = environment["CASSANDRA_SUPERUSER_PASSWORD"] ?? ""
   return {
-    ...OPEN, hasLogins, hasPermissions, superuserPassword: defaultSuperuser ? "cassandra" : given === "" ? null : given,
-    clientEncryption: encryptionSettings("client", words.clientEncryptionOptions), serverEncryption: encryptionSettings("server", words.serverEncryptionOptions),
+    ...OPEN,
+    hasLogins,
+    hasPermissions,
+    superuserPassword: defaultSuperuser ? "cassandra" : given === "" ? null : given,
+    clientEncryption: encryptionSettings("client", words.clientEncryptionOptions),
+    serverEncryption: encryptionSettings("server", words.serverEncryptionOptions),
     clusterSecret: words.clusterSecretFile === undefined ? null : secretOf(words.clusterSecretFile),
     auditCategories: words.auditLog ?? [],
-    maxRequestsPerSecond: words.nativeTransportMaxRequestsPerSecond ?? Infinity, idleTimeoutMs: words.nativeTransportIdleTimeout ?? Infinity,
+    maxRequestsPerSecond: words.nativeTransportMaxRequestsPerSecond ?? Infinity,
+    idleTimeoutMs: words.nativeTransportIdleTimeout ?? Infinity,
     maxBytesInFlight: bytesOf(words.nativeTransportMaxRequestDataInFlight) ?? OPEN.maxBytesInFlight,
     maxFrameBytes: bytesOf(words.nativeTransportMaxFrameSize) ?? OPEN.maxFrameBytes,
-    checksDataCenters: words.networkAuthorizer !== "AllowAllNetworkAuthorizer", checksSuperuserCidrs: words.cidrChecksForSuperusers === true,
+    checksDataCenters: words.networkAuthorizer !== "AllowAllNetworkAuthorizer",
+    checksSuperuserCidrs: words.cidrChecksForSuperusers === true,
     cidrMode: words.cidrAuthorizer === "AllowAllCIDRAuthorizer" ? "OFF" : (words.cidrAuthorizerMode ?? "ENFORCE"),
-    maxConnections: words.nativeTransportMaxConcurrentConnections ?? Infinity, maxConnectionsPerAddress: words.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
+    maxConnections: words.nativeTransportMaxConcurrentConnections ?? Infinity,
+    maxConnectionsPerAddress: words.nativeTransportMaxConcurrentConnectionsPerIp ?? Infinity,
     adminToken: words.adminTokenFile === undefined ? null : secretOf(words.adminTokenFile),
   }
 }
@@ -137,5 +223,8 @@ function bytesOf(mebibytes: number | undefined): number | undefined {
 }
 
 export function securitySettingRows({ hasLogins, hasPermissions }: SecuritySettings): [string, string][] {
-  return [["authenticator", hasLogins ? "PasswordAuthenticator" : "AllowAllAuthenticator"], ["authorizer", hasPermissions ? "CassandraAuthorizer" : "AllowAllAuthorizer"]]
+  return [
+    ["authenticator", hasLogins ? "PasswordAuthenticator" : "AllowAllAuthenticator"],
+    ["authorizer", hasPermissions ? "CassandraAuthorizer" : "AllowAllAuthorizer"],
+  ]
 }

@@ -4,7 +4,12 @@ import { type Command, Option } from "commander"
 import { MAX_MESSAGE_SIZE } from "../../runtime/real/network-frame.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import { availableMemory } from "./memory.ts"
-import { type CommitFailurePolicy, DEFAULT_STORE_OPTIONS, type DiskFailurePolicy, type StoreOptions } from "../../storage/tables/store-options.ts"
+import {
+  type CommitFailurePolicy,
+  DEFAULT_STORE_OPTIONS,
+  type DiskFailurePolicy,
+  type StoreOptions,
+} from "../../storage/tables/store-options.ts"
 import { CALM_THROUGHPUT_BYTES } from "../../storage/tables/write-throttle.ts"
 
 export interface StorageSettings {
@@ -42,7 +47,10 @@ const MEBIBYTE = 1024 * 1024
 
 /** Less where there is little memory: a 16th of it. */
 export function fileCacheSizeFor(memoryBytes: number): number {
-  return Math.min(DEFAULT_STORE_OPTIONS.blockCacheBytes, Math.max(1, Math.floor(memoryBytes / 16 / MEBIBYTE)) * MEBIBYTE)
+  return Math.min(
+    DEFAULT_STORE_OPTIONS.blockCacheBytes,
+    Math.max(1, Math.floor(memoryBytes / 16 / MEBIBYTE)) * MEBIBYTE,
+  )
 }
 
 export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
@@ -92,31 +100,142 @@ export interface StorageWords {
   readonly cdcBlockWrites: boolean
 }
 
+type IntegerParserFactory = (least: number, most: number) => (text: string) => number
+
 /** `integer` makes a parser of whole numbers within bounds. */
-export function addStorageOptions(command: Command, integer: (least: number, most: number) => (text: string) => number): Command {
+export function addStorageOptions(command: Command, integer: IntegerParserFactory): Command {
+  addCommitLogOptions(command, integer)
+  addDataFileOptions(command, integer)
+  addReplicationOptions(command, integer)
+  addCdcOptions(command, integer)
+  return command
+}
+
+function addCommitLogOptions(command: Command, integer: IntegerParserFactory): void {
   const defaults = DEFAULT_STORAGE_SETTINGS
   const policies = ["stop", "stop_commit", "ignore", "die"]
+  command
+    .addOption(
+      new Option("--commitlog-sync <mode>", "when a write is acknowledged")
+        .choices(["periodic", "batch", "group"])
+        .default(defaults.commitlogSync),
+    )
+    .option(
+      "--commitlog-sync-period <ms>",
+      "the log is synced at least so often",
+      integer(1, 3_600_000),
+      defaults.commitlogSyncPeriodMs,
+    )
+    .option(
+      "--commitlog-sync-group-window <ms>",
+      "time between syncs of mode group",
+      integer(1, 60_000),
+      defaults.commitlogSyncGroupWindowMs,
+    )
+    .option(
+      "--commitlog-segment-size <mebibytes>",
+      "size of a log file; a mutation is at most half of it, and 16 MiB",
+      integer(1, 2047),
+      defaults.commitlogSegmentSizeBytes / MEBIBYTE,
+    )
+    .option(
+      "--commitlog-total-space <mebibytes>",
+      "tables that hold more log than this back are flushed",
+      integer(1, 1_048_576),
+      defaults.commitlogTotalSpaceBytes / MEBIBYTE,
+    )
+    .addOption(
+      new Option("--commit-failure-policy <policy>", "when the disk under the log fails")
+        .choices(policies)
+        .default(defaults.commitFailurePolicy),
+    )
+}
+
+function addDataFileOptions(command: Command, integer: IntegerParserFactory): void {
+  const defaults = DEFAULT_STORAGE_SETTINGS
   const diskPolicies = ["stop", "stop_paranoid", "best_effort", "ignore", "die"]
-  return command
-    .addOption(new Option("--commitlog-sync <mode>", "when a write is acknowledged").choices(["periodic", "batch", "group"]).default(defaults.commitlogSync))
-    .option("--commitlog-sync-period <ms>", "the log is synced at least so often", integer(1, 3_600_000), defaults.commitlogSyncPeriodMs)
-    .option("--commitlog-sync-group-window <ms>", "time between syncs of mode group", integer(1, 60_000), defaults.commitlogSyncGroupWindowMs)
-    .option("--commitlog-segment-size <mebibytes>", "size of a log file; a mutation is at most half of it, and 16 MiB", integer(1, 2047), defaults.commitlogSegmentSizeBytes / MEBIBYTE)
-    .option("--commitlog-total-space <mebibytes>", "tables that hold more log than this back are flushed", integer(1, 1_048_576), defaults.commitlogTotalSpaceBytes / MEBIBYTE)
-    .addOption(new Option("--commit-failure-policy <policy>", "when the disk under the log fails").choices(policies).default(defaults.commitFailurePolicy))
-    .addOption(new Option("--disk-failure-policy <policy>", "when a data file cannot be read or written").choices(diskPolicies).default(defaults.diskFailurePolicy))
-    .option("--file-cache-size <mebibytes>", "memory for blocks of data files", integer(1, 1_048_576), defaults.fileCacheSizeBytes / MEBIBYTE)
-    .option("--vector-cache-size <mebibytes>", "memory for vectors that are searched", integer(0, 16_777_216), defaults.vectorCacheSizeBytes / MEBIBYTE)
-    .option("--concurrent-compactors <count>", "compactions that run at once, each on a thread of its own", integer(1, 64), defaults.concurrentCompactors)
-    .option("--compaction-throughput <mebibytes>", `what all compactions read in a second; 0: no limit (default: ${CALM_THROUGHPUT_BYTES / MEBIBYTE}, and more while they are behind)`, integer(0, 1_048_576))
-    .option("--stream-throughput-outbound <mebibytes>", "what a node sends in a second to those that copy its rows; 0: no limit", integer(0, 1_048_576), defaults.streamThroughputBytes / MEBIBYTE)
-    .option("--max-hint-window <ms>", "a node that is away for longer gets no more hints", integer(0, 2 ** 40), defaults.maxHintWindowMs)
-    .option("--max-hints-size-per-host <mebibytes>", "hints kept for one node; 0: no limit", integer(0, 1_048_576), defaults.maxHintsBytesPerHost / MEBIBYTE)
-    .option("--max-pending-view-updates <count>", "with more, writes to tables with views are refused", integer(1, 2 ** 31), defaults.maxPendingViewUpdates)
-    .option("--max-view-backlog-size <mebibytes>", "commit log kept for views of nodes that are away", integer(1, 1_048_576), defaults.maxViewBacklogBytes / MEBIBYTE)
-    .option("--catch-up-rate <rows>", "what a busy node sends in a second to those that were away; 0: no limit", integer(0, 1e9), defaults.catchUpRowsPerSecond)
+  command
+    .addOption(
+      new Option("--disk-failure-policy <policy>", "when a data file cannot be read or written")
+        .choices(diskPolicies)
+        .default(defaults.diskFailurePolicy),
+    )
+    .option(
+      "--file-cache-size <mebibytes>",
+      "memory for blocks of data files",
+      integer(1, 1_048_576),
+      defaults.fileCacheSizeBytes / MEBIBYTE,
+    )
+    .option(
+      "--vector-cache-size <mebibytes>",
+      "memory for vectors that are searched",
+      integer(0, 16_777_216),
+      defaults.vectorCacheSizeBytes / MEBIBYTE,
+    )
+    .option(
+      "--concurrent-compactors <count>",
+      "compactions that run at once, each on a thread of its own",
+      integer(1, 64),
+      defaults.concurrentCompactors,
+    )
+    .option(
+      "--compaction-throughput <mebibytes>",
+      `what all compactions read in a second; 0: no limit (default: ${CALM_THROUGHPUT_BYTES / MEBIBYTE}, and more while they are behind)`,
+      integer(0, 1_048_576),
+    )
+}
+
+function addReplicationOptions(command: Command, integer: IntegerParserFactory): void {
+  const defaults = DEFAULT_STORAGE_SETTINGS
+  command
+    .option(
+      "--stream-throughput-outbound <mebibytes>",
+      "what a node sends in a second to those that copy its rows; 0: no limit",
+      integer(0, 1_048_576),
+      defaults.streamThroughputBytes / MEBIBYTE,
+    )
+    .option(
+      "--max-hint-window <ms>",
+      "a node that is away for longer gets no more hints",
+      integer(0, 2 ** 40),
+      defaults.maxHintWindowMs,
+    )
+    .option(
+      "--max-hints-size-per-host <mebibytes>",
+      "hints kept for one node; 0: no limit",
+      integer(0, 1_048_576),
+      defaults.maxHintsBytesPerHost / MEBIBYTE,
+    )
+    .option(
+      "--max-pending-view-updates <count>",
+      "with more, writes to tables with views are refused",
+      integer(1, 2 ** 31),
+      defaults.maxPendingViewUpdates,
+    )
+    .option(
+      "--max-view-backlog-size <mebibytes>",
+      "commit log kept for views of nodes that are away",
+      integer(1, 1_048_576),
+      defaults.maxViewBacklogBytes / MEBIBYTE,
+    )
+    .option(
+      "--catch-up-rate <rows>",
+      "what a busy node sends in a second to those that were away; 0: no limit",
+      integer(0, 1e9),
+      defaults.catchUpRowsPerSecond,
+    )
+}
+
+function addCdcOptions(command: Command, integer: IntegerParserFactory): void {
+  const defaults = DEFAULT_STORAGE_SETTINGS
+  command
     .option("--no-cdc", "capture no changes on this node, whatever tables say")
-    .option("--cdc-total-space <mebibytes>", "captured changes that are kept", integer(1, 1_048_576), defaults.cdcTotalSpaceBytes / MEBIBYTE)
+    .option(
+      "--cdc-total-space <mebibytes>",
+      "captured changes that are kept",
+      integer(1, 1_048_576),
+      defaults.cdcTotalSpaceBytes / MEBIBYTE,
+    )
     .option("--no-cdc-block-writes", "beyond that drop the oldest changes instead of refusing writes")
 }
 
@@ -170,15 +289,24 @@ export function storeOptionsOf(settings: StorageSettings): Partial<StoreOptions>
 /** For system_views.settings. */
 export function storageSettingRows(settings: StorageSettings): [string, string][] {
   return [
-    ["commitlog_sync", settings.commitlogSync], ["commitlog_sync_period", `${settings.commitlogSyncPeriodMs}ms`],
+    ["commitlog_sync", settings.commitlogSync],
+    ["commitlog_sync_period", `${settings.commitlogSyncPeriodMs}ms`],
     ["commitlog_sync_group_window", `${settings.commitlogSyncGroupWindowMs}ms`],
-    ["commitlog_segment_size", `${settings.commitlogSegmentSizeBytes / MEBIBYTE}MiB`], ["commitlog_total_space", `${settings.commitlogTotalSpaceBytes / MEBIBYTE}MiB`],
-    ["commit_failure_policy", settings.commitFailurePolicy], ["disk_failure_policy", settings.diskFailurePolicy],
-    ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`], ["concurrent_compactors", `${settings.concurrentCompactors}`],
-    ["compaction_throughput", `${Math.round((settings.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES) / MEBIBYTE)}MiB/s`],
+    ["commitlog_segment_size", `${settings.commitlogSegmentSizeBytes / MEBIBYTE}MiB`],
+    ["commitlog_total_space", `${settings.commitlogTotalSpaceBytes / MEBIBYTE}MiB`],
+    ["commit_failure_policy", settings.commitFailurePolicy],
+    ["disk_failure_policy", settings.diskFailurePolicy],
+    ["file_cache_size", `${settings.fileCacheSizeBytes / MEBIBYTE}MiB`],
+    ["concurrent_compactors", `${settings.concurrentCompactors}`],
+    [
+      "compaction_throughput",
+      `${Math.round((settings.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES) / MEBIBYTE)}MiB/s`,
+    ],
     ["stream_throughput_outbound", `${settings.streamThroughputBytes / MEBIBYTE}MiB/s`],
-    ["max_hint_window", `${settings.maxHintWindowMs}ms`], ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
+    ["max_hint_window", `${settings.maxHintWindowMs}ms`],
+    ["max_hints_size_per_host", `${settings.maxHintsBytesPerHost / MEBIBYTE}MiB`],
     ["max_pending_view_updates", `${settings.maxPendingViewUpdates}`],
-    ["max_view_backlog_size", `${settings.maxViewBacklogBytes / MEBIBYTE}MiB`], ["catch_up_rate", `${settings.catchUpRowsPerSecond}`],
+    ["max_view_backlog_size", `${settings.maxViewBacklogBytes / MEBIBYTE}MiB`],
+    ["catch_up_rate", `${settings.catchUpRowsPerSecond}`],
   ]
 }
