@@ -10,8 +10,18 @@ import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import {
-  type CollectionCondition, type KeyRestriction, type Restriction, type TokenRestriction, columnNamed, compileComparison, compileContains, compileElement, compileIn, compileToken,
-  compileTupleComparison, compileTupleIn,
+  type CollectionCondition,
+  type KeyRestriction,
+  type Restriction,
+  type TokenRestriction,
+  columnNamed,
+  compileComparison,
+  compileContains,
+  compileElement,
+  compileIn,
+  compileToken,
+  compileTupleComparison,
+  compileTupleIn,
 } from "./select-restriction.ts"
 import { compileLike } from "./select-like.ts"
 import { type IndexUse, type Searchable, chooseIndex, coversAll, indexesFor, isIndexedVector } from "./select-index.ts"
@@ -40,7 +50,8 @@ export interface WhereClause {
   readonly fixed: ReadonlySet<ColumnSchema>
 }
 
-export const DISTINCT_WHERE = "SELECT DISTINCT with WHERE clause only supports restriction by partition key and/or static columns."
+export const DISTINCT_WHERE =
+  "SELECT DISTINCT with WHERE clause only supports restriction by partition key and/or static columns."
 
 export interface WhereOptions {
   readonly allowFiltering: boolean
@@ -54,18 +65,28 @@ export interface WhereOptions {
   readonly forWrite?: boolean
 }
 
-export function compileWhere(table: TableSchema, relations: readonly Relation[], options: WhereOptions, context: TermContext): WhereClause {
+export function compileWhere(
+  table: TableSchema,
+  relations: readonly Relation[],
+  options: WhereOptions,
+  context: TermContext,
+): WhereClause {
   const collector = new Collector()
   for (const relation of relations) collect(table, relation, context, options.forWrite === true, collector)
   const { conditions, token } = collector
   const all = collector.restrictions()
   const ann = options.ann ?? null
   const reads = options.forWrite !== true
-  const hasIndex = ann !== null || (reads && [...all, ...conditions].some((restriction) => indexesFor(table, restriction).length > 0))
+  const hasIndex =
+    ann !== null || (reads && [...all, ...conditions].some((restriction) => indexesFor(table, restriction).length > 0))
   const filtering = options.allowFiltering || table.kind === "virtual"
-  checkClusteringMerge(all.filter((restriction) => !reads || indexesFor(table, restriction).length === 0), filtering)
+  checkClusteringMerge(
+    all.filter((restriction) => !reads || indexesFor(table, restriction).length === 0),
+    filtering,
+  )
   if (!filtering && !hasIndex) checkClusteringConditions(all, conditions)
-  const ofKind = (...kinds: ColumnSchema["kind"][]): Restriction[] => all.filter((restriction) => kinds.includes(kindOf(restriction)))
+  const ofKind = (...kinds: ColumnSchema["kind"][]): Restriction[] =>
+    all.filter((restriction) => kinds.includes(kindOf(restriction)))
   const partition = ofKind("partition_key")
   const clustering = ofKind("clustering").sort((a, b) => firstPosition(a) - firstPosition(b))
   const others = ofKind("regular", "static")
@@ -74,32 +95,76 @@ export function compileWhere(table: TableSchema, relations: readonly Relation[],
   const keys = keyRestrictions(table, partition, conditions, filtering, hasIndex)
   const prefix = clusteringPrefix(clustering)
   const rest = clustering.slice(prefix.length)
-  const conditionsOf = (...kinds: ColumnSchema["kind"][]): CollectionCondition[] => conditions.filter(({ column }) => kinds.includes(column.kind))
+  const conditionsOf = (...kinds: ColumnSchema["kind"][]): CollectionCondition[] =>
+    conditions.filter(({ column }) => kinds.includes(column.kind))
   const planning: Planning = {
-    table, ann, hasIndex, filtering, token,
-    partition: [...partition, ...conditionsOf("partition_key")], keysAreComplete: keys !== null,
-    clustering: [...clustering, ...conditionsOf("clustering")], clusteringIsPrefix: rest.length === 0 && conditionsOf("clustering").length === 0,
+    table,
+    ann,
+    hasIndex,
+    filtering,
+    token,
+    partition: [...partition, ...conditionsOf("partition_key")],
+    keysAreComplete: keys !== null,
+    clustering: [...clustering, ...conditionsOf("clustering")],
+    clusteringIsPrefix: rest.length === 0 && conditionsOf("clustering").length === 0,
     others: [...others, ...conditionsOf("regular", "static")],
   }
-  if (options.isStaticOnly === true && planning.clustering.length > 0) throw new InvalidRequestError("Cannot restrict clustering columns when selecting only static columns")
+  if (options.isStaticOnly === true && planning.clustering.length > 0)
+    throw new InvalidRequestError("Cannot restrict clustering columns when selecting only static columns")
   if (ann !== null) checkAnn(planning)
-  else if (reads && planning.others.some((restriction) => "columns" in restriction && isIndexedVector(table, restriction.columns[0] as ColumnSchema))) {
-    throw new InvalidRequestError("Vector indexes only support ANN queries")
-  }
+  else if (reads) checkNoVectorRestriction(planning)
   if (rest.length > 0 && !filtering && !hasIndex) refuseGap(table, clustering)
   const usesIndex = checkFiltering(planning, clustering.length > 0)
   if (usesIndex && partition.some(({ kind }) => kind === "in")) {
     throw new InvalidRequestError("Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
   }
+  return buildWhereClause(planning, { all, conditions, partition, clustering, others, keys, prefix, rest }, usesIndex)
+}
+
+/** The restrictions of a WHERE clause, grouped by the kind of column that they restrict. */
+interface GroupedRestrictions {
+  readonly all: readonly Restriction[]
+  readonly conditions: readonly CollectionCondition[]
+  readonly partition: readonly Restriction[]
+  readonly clustering: readonly Restriction[]
+  /** On regular and static columns. */
+  readonly others: readonly Restriction[]
+  /** `partition` in key order if it names whole partition keys, otherwise null. */
+  readonly keys: readonly KeyRestriction[] | null
+  /** The leading part of `clustering` that selects slices of a partition. */
+  readonly prefix: readonly KeyRestriction[]
+  /** The remainder of `clustering`, which filters rows. */
+  readonly rest: readonly Restriction[]
+}
+
+/** Chooses the index and the filters for restrictions that have passed validation. */
+function buildWhereClause(
+  { table, ann, token }: Planning,
+  { all, conditions, partition, clustering, others, keys, prefix, rest }: GroupedRestrictions,
+  usesIndex: boolean,
+): WhereClause {
   const conditionKinds = conditions.map((condition) => condition.column.kind)
-  const isOneRow = prefix.length > 0 && prefix.every(({ kind }) => kind === "eq") && prefix.reduce((sum, { columns }) => sum + columns.length, 0) === table.clustering.length
+  const isOneRow =
+    prefix.length > 0 &&
+    prefix.every(({ kind }) => kind === "eq") &&
+    prefix.reduce((sum, { columns }) => sum + columns.length, 0) === table.clustering.length
   const searchable = [...all, ...conditions]
   return {
-    keys, token, clustering: prefix, conditions, usesIndex,
-    index: !usesIndex || (keys !== null && (isOneRow || table.clustering.length === 0)) ? null : chooseIndex(table, searchable, keys !== null),
+    keys,
+    token,
+    clustering: prefix,
+    conditions,
+    usesIndex,
+    index:
+      !usesIndex || (keys !== null && (isOneRow || table.clustering.length === 0))
+        ? null
+        : chooseIndex(table, searchable, keys !== null),
     filters: [...(keys === null ? partition : []), ...rest, ...others],
     restrictsClustering: clustering.length > 0 || conditionKinds.includes("clustering"),
-    restrictsRegulars: ann !== null || others.some((restriction) => kindOf(restriction) === "regular") || conditionKinds.includes("regular"),
+    restrictsRegulars:
+      ann !== null ||
+      others.some((restriction) => kindOf(restriction) === "regular") ||
+      conditionKinds.includes("regular"),
     fixed: new Set(clustering.flatMap((restriction) => (restriction.kind === "eq" ? restriction.columns : []))),
   }
 }
@@ -121,14 +186,16 @@ interface Planning {
 
 /** Whether an index is used. Throws when something would be left to filter and that is not allowed. */
 function checkFiltering(planning: Planning, restrictsClustering: boolean): boolean {
-  const { table, ann, hasIndex, filtering, token, partition, keysAreComplete, clustering, clusteringIsPrefix, others } = planning
+  const { table, ann, hasIndex, filtering, token, partition, keysAreComplete, clustering, clusteringIsPrefix, others } =
+    planning
   const isRange = token !== null || !keysAreComplete
   const filtersKeys = partition.length > 0 && !keysAreComplete
   const left: Searchable[] = []
   let usesIndex = hasIndex && ((partition.length === 0 && token === null) || filtersKeys)
   if (usesIndex || filtersKeys) pushAll(left, partition)
   if (hasIndex && !clusteringIsPrefix) usesIndex = true
-  if (hasIndex && isRange && clustering.some((restriction) => indexesFor(table, restriction).length > 0)) usesIndex = true
+  if (hasIndex && isRange && clustering.some((restriction) => indexesFor(table, restriction).length > 0))
+    usesIndex = true
   if (usesIndex || !clusteringIsPrefix) pushAll(left, clustering)
   if (others.length > 0 || ann !== null) {
     if (hasIndex) usesIndex = true
@@ -155,6 +222,17 @@ function checkAnn({ table, partition, keysAreComplete, clustering, clusteringIsP
   if (!clustering.every(isIndexed) && (!keysAreComplete || !clusteringIsPrefix)) refuse()
 }
 
+/** Rejects a restriction on an indexed vector column in a query without ANN ordering. */
+function checkNoVectorRestriction({ table, others }: Planning): void {
+  if (
+    others.some(
+      (restriction) => "columns" in restriction && isIndexedVector(table, restriction.columns[0] as ColumnSchema),
+    )
+  ) {
+    throw new InvalidRequestError("Vector indexes only support ANN queries")
+  }
+}
+
 function kindOf(restriction: Restriction): ColumnSchema["kind"] {
   return (restriction.columns[0] as ColumnSchema).kind
 }
@@ -162,7 +240,13 @@ function firstPosition(restriction: Restriction): number {
   return (restriction.columns[0] as ColumnSchema).position
 }
 
-function collect(table: TableSchema, relation: Relation, context: TermContext, forWrite: boolean, into: Collector): void {
+function collect(
+  table: TableSchema,
+  relation: Relation,
+  context: TermContext,
+  forWrite: boolean,
+  into: Collector,
+): void {
   switch (relation.kind) {
     case "comparison":
       return into.add(compileComparison(table, relation, context))
@@ -189,8 +273,12 @@ function collect(table: TableSchema, relation: Relation, context: TermContext, f
 
 function refuseExpression(table: TableSchema, name: string): InvalidRequestError {
   const index = table.indexes.find((each) => each.name === name)
-  if (index === undefined) return new InvalidRequestError(`Invalid index expression, index ${name} not found for ${table.keyspace}.${table.name}`)
-  if (index.descriptor.kind !== "CUSTOM") return new InvalidRequestError(`Only CUSTOM indexes may be used in custom index expressions, ${name} is not valid`)
+  if (index === undefined)
+    return new InvalidRequestError(
+      `Invalid index expression, index ${name} not found for ${table.keyspace}.${table.name}`,
+    )
+  if (index.descriptor.kind !== "CUSTOM")
+    return new InvalidRequestError(`Only CUSTOM indexes may be used in custom index expressions, ${name} is not valid`)
   return new InvalidRequestError(`Index ${name} does not support custom expressions`)
 }
 
@@ -225,9 +313,12 @@ class Collector {
       this.token = token
       return
     }
-    if (existing.eq !== null || token.eq !== null) throw new InvalidRequestError(`${name} cannot be restricted by more than one relation if it includes an Equal`)
-    if (existing.lower !== null && token.lower !== null) throw new InvalidRequestError(`More than one restriction was found for the start bound on ${name}`)
-    if (existing.upper !== null && token.upper !== null) throw new InvalidRequestError(`More than one restriction was found for the end bound on ${name}`)
+    if (existing.eq !== null || token.eq !== null)
+      throw new InvalidRequestError(`${name} cannot be restricted by more than one relation if it includes an Equal`)
+    if (existing.lower !== null && token.lower !== null)
+      throw new InvalidRequestError(`More than one restriction was found for the start bound on ${name}`)
+    if (existing.upper !== null && token.upper !== null)
+      throw new InvalidRequestError(`More than one restriction was found for the end bound on ${name}`)
     this.token = { eq: null, lower: existing.lower ?? token.lower, upper: existing.upper ?? token.upper }
   }
 }
@@ -235,27 +326,45 @@ class Collector {
 const INCLUDED = { eq: "an Equal", in: "a IN", like: "a LIKE" } as const
 
 function merge(existing: Restriction, added: Restriction): Restriction {
-  const name = existing.columns.filter((column) => added.columns.includes(column)).map((column) => column.name).join(" ,")
-  if (existing.kind !== "slice") throw new InvalidRequestError(`${name} cannot be restricted by more than one relation if it includes ${INCLUDED[existing.kind]}`)
-  if (added.kind !== "slice") throw new InvalidRequestError(`Column "${name}" cannot be restricted by both an equality and an inequality relation`)
+  const name = existing.columns
+    .filter((column) => added.columns.includes(column))
+    .map((column) => column.name)
+    .join(" ,")
+  if (existing.kind !== "slice")
+    throw new InvalidRequestError(
+      `${name} cannot be restricted by more than one relation if it includes ${INCLUDED[existing.kind]}`,
+    )
+  if (added.kind !== "slice")
+    throw new InvalidRequestError(
+      `Column "${name}" cannot be restricted by both an equality and an inequality relation`,
+    )
   if (existing.columns[0] !== added.columns[0]) {
-    throw new InvalidRequestError(`Column "${name}" cannot be restricted by two inequalities not starting with the same column`)
+    throw new InvalidRequestError(
+      `Column "${name}" cannot be restricted by two inequalities not starting with the same column`,
+    )
   }
-  if (existing.lower !== null && added.lower !== null) throw new InvalidRequestError(`More than one restriction was found for the start bound on ${name}`)
-  if (existing.upper !== null && added.upper !== null) throw new InvalidRequestError(`More than one restriction was found for the end bound on ${name}`)
+  if (existing.lower !== null && added.lower !== null)
+    throw new InvalidRequestError(`More than one restriction was found for the start bound on ${name}`)
+  if (existing.upper !== null && added.upper !== null)
+    throw new InvalidRequestError(`More than one restriction was found for the end bound on ${name}`)
   // (a, b) > ... and a < ...: each limit keeps its own length; the columns are those of the longer one.
   const columns = existing.columns.length >= added.columns.length ? existing.columns : added.columns
   return { kind: "slice", columns, lower: existing.lower ?? added.lower, upper: existing.upper ?? added.upper }
 }
 
 function keyRestrictions(
-  table: TableSchema, partition: readonly Restriction[], conditions: readonly CollectionCondition[], filtering: boolean, hasIndex: boolean,
+  table: TableSchema,
+  partition: readonly Restriction[],
+  conditions: readonly CollectionCondition[],
+  filtering: boolean,
+  hasIndex: boolean,
 ): readonly KeyRestriction[] | null {
   if (partition.length === 0) return null
   const byColumn = new Map(partition.map((restriction) => [restriction.columns[0], restriction]))
   const keys = table.partitionKey.map((column) => byColumn.get(column))
   const complete = keys.every((restriction) => restriction !== undefined && restriction.kind !== "slice")
-  if (complete && !conditions.some((condition) => condition.column.kind === "partition_key")) return keys as KeyRestriction[]
+  if (complete && !conditions.some((condition) => condition.column.kind === "partition_key"))
+    return keys as KeyRestriction[]
   if (!filtering && !hasIndex) throw new InvalidRequestError(NEEDS_FILTERING)
   return null
 }
@@ -283,10 +392,14 @@ function checkClusteringMerge(restrictions: readonly Restriction[], filtering: b
     const before: ColumnSchema | null = last === null ? null : (last.columns[0] as ColumnSchema)
     if (last !== null && before !== null) {
       if (last.kind === "slice" && column.position > before.position) {
-        throw new InvalidRequestError(`Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`)
+        throw new InvalidRequestError(
+          `Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`,
+        )
       }
       if (restriction.kind === "slice" && column.position < before.position) {
-        throw new InvalidRequestError(`PRIMARY KEY column "${before.name}" cannot be restricted (preceding column "${column.name}" is restricted by a non-EQ relation)`)
+        throw new InvalidRequestError(
+          `PRIMARY KEY column "${before.name}" cannot be restricted (preceding column "${column.name}" is restricted by a non-EQ relation)`,
+        )
       }
     }
     if (before === null || column.position > before.position) last = restriction
@@ -294,12 +407,25 @@ function checkClusteringMerge(restrictions: readonly Restriction[], filtering: b
 }
 
 /** CONTAINS finds no slice of a partition. */
-function checkClusteringConditions(restrictions: readonly Restriction[], conditions: readonly CollectionCondition[]): void {
+function checkClusteringConditions(
+  restrictions: readonly Restriction[],
+  conditions: readonly CollectionCondition[],
+): void {
   for (const { column } of conditions) {
     if (column.kind !== "clustering") continue
-    const before = restrictions.find((restriction) => restriction.kind === "slice" && kindOf(restriction) === "clustering" && firstPosition(restriction) < column.position)?.columns[0]
-    if (before !== undefined) throw new InvalidRequestError(`Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`)
-    throw new InvalidRequestError("Clustering columns can only be restricted with CONTAINS with a secondary index or filtering")
+    const before = restrictions.find(
+      (restriction) =>
+        restriction.kind === "slice" &&
+        kindOf(restriction) === "clustering" &&
+        firstPosition(restriction) < column.position,
+    )?.columns[0]
+    if (before !== undefined)
+      throw new InvalidRequestError(
+        `Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`,
+      )
+    throw new InvalidRequestError(
+      "Clustering columns can only be restricted with CONTAINS with a secondary index or filtering",
+    )
   }
 }
 
@@ -307,7 +433,10 @@ function refuseGap(table: TableSchema, sorted: readonly Restriction[]): never {
   const restricted = sorted.flatMap((restriction) => restriction.columns)
   for (const [index, column] of restricted.entries()) {
     const expected = table.clustering[index] as ColumnSchema
-    if (column !== expected) throw new InvalidRequestError(`PRIMARY KEY column "${column.name}" cannot be restricted as preceding column "${expected.name}" is not restricted`)
+    if (column !== expected)
+      throw new InvalidRequestError(
+        `PRIMARY KEY column "${column.name}" cannot be restricted as preceding column "${expected.name}" is not restricted`,
+      )
   }
   throw new InvalidRequestError(NEEDS_FILTERING)
 }

@@ -11,11 +11,11 @@ import type { Term } from "../language/ast-terms.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { EqualValues } from "./equal-values.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
-import { compileConditions, compileFilter } from "./row-filter.ts"
-import type { Grouping } from "./select-definition.ts"
+import { type FilterSource, compileConditions, compileFilter } from "./row-filter.ts"
+import type { Grouping, SelectDefinition } from "./select-definition.ts"
 import { compileGrouping } from "./select-grouping.ts"
 import { compileHaving, havingOf } from "./select-having.ts"
-import { selectOfGroups } from "./select-of-groups.ts"
+import { type GroupsSelect, selectOfGroups } from "./select-of-groups.ts"
 import { SelectPlan } from "./select-plan.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { checkTopK, compileAnn } from "./select-ann.ts"
@@ -28,36 +28,25 @@ import { findTable } from "../terms/find-table.ts"
 import type { CompileContext, CompiledTerm, TermContext } from "../terms/term.ts"
 import { joinTables } from "./joined-row.ts"
 
+/** The validated clauses from which the plan is built. */
+interface CompiledClauses extends Pick<
+  SelectDefinition,
+  "table" | "join" | "ann" | "where" | "selection" | "grouping" | "reversed" | "limit" | "perPartitionLimit"
+> {
+  /** Null unless the table is a view with groups. */
+  readonly groups: GroupsSelect | null
+  /** The statement as written, or as rewritten for a view with groups. */
+  readonly statement: SelectStatement
+  readonly groupFilters: readonly FilterSource[]
+}
+
 /** Throws InvalidRequestError. */
 export function compileSelect(asked: SelectStatement, context: CompileContext): SelectPlan {
-  const stored = findTable(asked.table, context)
-  const join = joinTables(stored, context.schema)
-  const table = join === null ? stored : shownTable(stored)
-  const groups = table.view?.groups === undefined ? null : selectOfGroups(asked, table, context)
-  const statement = groups?.statement ?? asked
-  const termContext: TermContext = { ...context, table, viewNodes: groups?.viewNodes }
-  const having = groups?.having ?? havingOf(asked)
-  const selectionOf = (): Selection => compileSelection(table, statement, termContext, [...having.map(({ operand }) => operand), ...(groups?.operands ?? [])])
-  // Cassandra looks at the selection before WHERE only where it could be one of static columns.
-  const early = table.statics.length > 0 ? selectionOf() : null
-  const { allowFiltering, distinct } = statement
-  const ann = compileAnn(table, statement.orderBy, termContext)
-  for (const { column } of statement.orderBy) columnNamed(table, column)
-  const isStaticOnly = early !== null && selectsStaticsOnly(early)
-  const where = compileWhere(table, statement.where, { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column }, termContext)
-  const selection = early ?? selectionOf()
-  const grouping = compileGrouping(table, statement.groupBy, where, termContext)
+  const clauses = compileClauses(asked, context)
+  const { table, join, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
+  const { limit, perPartitionLimit } = clauses
+  const { distinct } = statement
   const aggregates = selection.aggregates.length > 0
-  if (having.length > 0 && distinct) throw new InvalidRequestError("SELECT DISTINCT is not allowed on groups that are filtered by HAVING")
-  if (having.length > 0 && !aggregates && grouping === null) throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate function")
-  const groupFilters = [...compileHaving(table, having, selection.operands, termContext), ...(groups?.filters ?? [])]
-  if (ann !== null) checkTopK(statement, aggregates || grouping !== null)
-  if (statement.distinct) checkDistinct(table, statement, where, selection.plain ?? selection.fetched, grouping)
-  if (aggregates && grouping === null && statement.perPartitionLimit !== null) throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with aggregate queries.")
-  const reversed = statement.orderBy.length > 0 && ann === null && compileOrdering(table, statement.orderBy, where)
-  const limit = compileLimit(statement.limit, "[limit]", table, termContext)
-  const perPartitionLimit = compileLimit(statement.perPartitionLimit, "[per_partition_limit]", table, termContext)
-
   const filterColumns = [
     ...new Set([...where.filters.flatMap(({ columns }) => columns), ...where.conditions.map(({ column }) => column)]),
   ]
@@ -69,18 +58,33 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   ]
   return new SelectPlan(
     {
-      table, join, where, selection, reversed, grouping, limit, perPartitionLimit, filters, filterColumns,
+      table,
+      join,
+      where,
+      selection,
+      reversed,
+      grouping,
+      limit,
+      perPartitionLimit,
+      filters,
+      filterColumns,
       groupFilter: groupFilters.length === 0 ? null : { expressions: selection.operands, filters: groupFilters },
       figureIndexes: groups === null || distinct ? null : figureIndexes(table, selection, context),
       across: groups?.across ?? null,
       metadata: resultMetadata((groups?.across?.selection ?? selection).columns),
-      equalKey: where.keys === null || where.token !== null || table.keyForms.partition !== null ? null : EqualValues.of(where.keys),
+      equalKey:
+        where.keys === null || where.token !== null || table.keyForms.partition !== null
+          ? null
+          : EqualValues.of(where.keys),
       equalClustering: where.clustering.length === 0 ? null : EqualValues.of(where.clustering),
       distinct,
       ann,
       sortColumns: ann === null ? sortColumns(table, statement.orderBy, where) : 0,
       // SASI indexes find rows, and a partition that has a static row alone has none.
-      showsStaticOnly: !where.restrictsClustering && !where.restrictsRegulars && !where.filters.some((filter) => indexesFor(table, filter).some(({ sasi }) => sasi !== null)),
+      showsStaticOnly:
+        !where.restrictsClustering &&
+        !where.restrictsRegulars &&
+        !where.filters.some((filter) => indexesFor(table, filter).some(({ sasi }) => sasi !== null)),
       warnings: groups === null && (aggregates || grouping !== null) ? aggregationWarnings(where) : [],
       slowRows: slowRows(table, where, context),
       sizes: context.functions.sizes ?? DEFAULT_SIZES,
@@ -89,19 +93,83 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
   )
 }
 
+/** Compiles and validates the clauses. Their order decides which of several errors is reported. */
+function compileClauses(asked: SelectStatement, context: CompileContext): CompiledClauses {
+  const stored = findTable(asked.table, context)
+  const join = joinTables(stored, context.schema)
+  const table = join === null ? stored : shownTable(stored)
+  const groups = table.view?.groups === undefined ? null : selectOfGroups(asked, table, context)
+  const statement = groups?.statement ?? asked
+  const termContext: TermContext = { ...context, table, viewNodes: groups?.viewNodes }
+  const having = groups?.having ?? havingOf(asked)
+  const selectionOf = (): Selection =>
+    compileSelection(table, statement, termContext, [
+      ...having.map(({ operand }) => operand),
+      ...(groups?.operands ?? []),
+    ])
+  // Cassandra looks at the selection before WHERE only where it could be one of static columns.
+  const early = table.statics.length > 0 ? selectionOf() : null
+  const { allowFiltering, distinct } = statement
+  const ann = compileAnn(table, statement.orderBy, termContext)
+  for (const { column } of statement.orderBy) columnNamed(table, column)
+  const isStaticOnly = early !== null && selectsStaticsOnly(early)
+  const where = compileWhere(
+    table,
+    statement.where,
+    { allowFiltering, distinct, isStaticOnly, ann: ann === null ? null : ann.column },
+    termContext,
+  )
+  const selection = early ?? selectionOf()
+  const grouping = compileGrouping(table, statement.groupBy, where, termContext)
+  const aggregates = selection.aggregates.length > 0
+  if (having.length > 0 && distinct)
+    throw new InvalidRequestError("SELECT DISTINCT is not allowed on groups that are filtered by HAVING")
+  if (having.length > 0 && !aggregates && grouping === null)
+    throw new InvalidRequestError("HAVING needs GROUP BY or an aggregate function")
+  const groupFilters = [...compileHaving(table, having, selection.operands, termContext), ...(groups?.filters ?? [])]
+  if (ann !== null) checkTopK(statement, aggregates || grouping !== null)
+  if (statement.distinct) checkDistinct(table, statement, where, selection.plain ?? selection.fetched, grouping)
+  if (aggregates && grouping === null && statement.perPartitionLimit !== null)
+    throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with aggregate queries.")
+  const reversed = statement.orderBy.length > 0 && ann === null && compileOrdering(table, statement.orderBy, where)
+  const limit = compileLimit(statement.limit, "[limit]", table, termContext)
+  const perPartitionLimit = compileLimit(statement.perPartitionLimit, "[per_partition_limit]", table, termContext)
+  return {
+    table,
+    join,
+    groups,
+    statement,
+    ann,
+    where,
+    selection,
+    grouping,
+    groupFilters,
+    reversed,
+    limit,
+    perPartitionLimit,
+  }
+}
+
 /** A function may take 200 ms, an analyzer some microseconds for each word. */
 function slowRows(table: TableSchema, where: WhereClause, { variables, functions }: CompileContext): SlowRows | null {
   if (variables.userFunctions.length > 0) return { functions, first: 1 }
-  return [...where.filters, ...where.conditions].some((filter) => analyzed(table, filter) !== null) ? { functions, first: 256 } : null
+  return [...where.filters, ...where.conditions].some((filter) => analyzed(table, filter) !== null)
+    ? { functions, first: 256 }
+    : null
 }
 
 function selectsStaticsOnly({ plain, fetched }: Selection): boolean {
   const selected = plain ?? fetched
-  return selected.some(({ kind }) => kind === "static") && selected.every(({ kind }) => kind === "static" || kind === "partition_key")
+  return (
+    selected.some(({ kind }) => kind === "static") &&
+    selected.every(({ kind }) => kind === "static" || kind === "partition_key")
+  )
 }
 
 function compileLimit(term: Term | null, name: string, table: TableSchema, context: TermContext): CompiledTerm | null {
-  return term === null ? null : compileTerm(term, { keyspace: table.keyspace, table: table.name, name, type: nativeType("int") }, context)
+  return term === null
+    ? null
+    : compileTerm(term, { keyspace: table.keyspace, table: table.name, name, type: nativeType("int") }, context)
 }
 
 function isScan(where: WhereClause): boolean {
@@ -113,42 +181,68 @@ function keysAreIn(where: WhereClause): boolean {
 }
 
 function aggregationWarnings(where: WhereClause): readonly string[] {
-  const isFiltered = where.filters.some(({ columns }) => columns[0]?.kind === "partition_key") || where.conditions.some(({ column }) => column.kind === "partition_key")
-  if (where.keys === null && where.token === null && !isFiltered) return ["Aggregation query used without partition key"]
+  const isFiltered =
+    where.filters.some(({ columns }) => columns[0]?.kind === "partition_key") ||
+    where.conditions.some(({ column }) => column.kind === "partition_key")
+  if (where.keys === null && where.token === null && !isFiltered)
+    return ["Aggregation query used without partition key"]
   return keysAreIn(where) ? ["Aggregation query used on multiple partition keys (IN restriction)"] : []
 }
 
-function checkDistinct(table: TableSchema, statement: SelectStatement, where: WhereClause, selected: readonly ColumnSchema[], grouping: Grouping | null): void {
-  if (grouping !== null && grouping.clusteringColumns > 0) throw new InvalidRequestError("Grouping on clustering columns is not allowed for SELECT DISTINCT queries")
-  if (statement.perPartitionLimit !== null) throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with SELECT DISTINCT queries")
+function checkDistinct(
+  table: TableSchema,
+  statement: SelectStatement,
+  where: WhereClause,
+  selected: readonly ColumnSchema[],
+  grouping: Grouping | null,
+): void {
+  if (grouping !== null && grouping.clusteringColumns > 0)
+    throw new InvalidRequestError("Grouping on clustering columns is not allowed for SELECT DISTINCT queries")
+  if (statement.perPartitionLimit !== null)
+    throw new InvalidRequestError("PER PARTITION LIMIT is not allowed with SELECT DISTINCT queries")
   if (where.restrictsClustering || where.restrictsRegulars) {
     throw new InvalidRequestError(DISTINCT_WHERE)
   }
   for (const column of selected) {
     if (column.kind !== "partition_key" && column.kind !== "static") {
-      throw new InvalidRequestError(`SELECT DISTINCT queries must only request partition key columns and/or static columns (not ${column.name})`)
+      throw new InvalidRequestError(
+        `SELECT DISTINCT queries must only request partition key columns and/or static columns (not ${column.name})`,
+      )
     }
   }
   if (!isScan(where)) return
   for (const column of table.partitionKey) {
-    if (!selected.includes(column)) throw new InvalidRequestError(`SELECT DISTINCT queries must request all the partition key columns (missing ${column.name})`)
+    if (!selected.includes(column))
+      throw new InvalidRequestError(
+        `SELECT DISTINCT queries must request all the partition key columns (missing ${column.name})`,
+      )
   }
 }
 
 /** True when rows are read in reverse clustering order. */
 function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where: WhereClause): boolean {
-  const orderings = orderBy.map((ordering) => ({ column: columnNamed(table, ordering.column), descending: ordering.descending }))
-  if (where.usesIndex) throw new InvalidRequestError("ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
-  if (isScan(where)) throw new InvalidRequestError("ORDER BY is only supported when the partition key is restricted by an EQ or an IN.")
+  const orderings = orderBy.map((ordering) => ({
+    column: columnNamed(table, ordering.column),
+    descending: ordering.descending,
+  }))
+  if (where.usesIndex)
+    throw new InvalidRequestError("ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
+  if (isScan(where))
+    throw new InvalidRequestError("ORDER BY is only supported when the partition key is restricted by an EQ or an IN.")
   let reversed: boolean | null = null
   let position = 0
   // A column that is named twice counts once, as it was named last.
   for (const { column, descending } of new Map(orderings.map((ordering) => [ordering.column, ordering])).values()) {
-    if (column.kind !== "clustering") throw new InvalidRequestError(`Order by is currently only supported on the clustered columns of the PRIMARY KEY, got ${column.name}`)
+    if (column.kind !== "clustering")
+      throw new InvalidRequestError(
+        `Order by is currently only supported on the clustered columns of the PRIMARY KEY, got ${column.name}`,
+      )
     while (position !== column.position) {
       const skipped = table.clustering[position++]
       if (skipped === undefined || !where.fixed.has(skipped)) {
-        throw new InvalidRequestError("Order by currently only supports the ordering of columns following their declared order in the PRIMARY KEY")
+        throw new InvalidRequestError(
+          "Order by currently only supports the ordering of columns following their declared order in the PRIMARY KEY",
+        )
       }
     }
     position++
@@ -161,5 +255,8 @@ function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where
 
 function sortColumns(table: TableSchema, orderBy: readonly Ordering[], where: WhereClause): number {
   if (!keysAreIn(where)) return 0
-  return maxOf(orderBy.map((ordering) => columnNamed(table, ordering.column).position + 1), 0)
+  return maxOf(
+    orderBy.map((ordering) => columnNamed(table, ordering.column).position + 1),
+    0,
+  )
 }

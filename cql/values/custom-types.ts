@@ -20,8 +20,13 @@ interface CompositePart {
 }
 
 const NATIVES: ReadonlyMap<string, CqlType> = new Map<string, CqlType>([
-  ...Object.entries(NATIVE_CLASS).map(([name, simple]): [string, CqlType] => [simple, nativeType(name as NativeTypeName)]),
-  ["DateType", nativeType("timestamp")], ["LegacyTimeUUIDType", nativeType("timeuuid")], ["", nativeType("blob")],
+  ...Object.entries(NATIVE_CLASS).map(([name, simple]): [string, CqlType] => [
+    simple,
+    nativeType(name as NativeTypeName),
+  ]),
+  ["DateType", nativeType("timestamp")],
+  ["LegacyTimeUUIDType", nativeType("timeuuid")],
+  ["", nativeType("blob")],
 ])
 /** Whose values are bytes in the order of their bytes. */
 const OPAQUE = new Set(["LexicalUUIDType", "PartitionerDefinedOrder", "EmptyType"])
@@ -32,60 +37,114 @@ export function isReversedClass(text: string): boolean {
 }
 
 /** `userType`: the one of this keyspace and name, or throws. Throws SyntaxError and InvalidRequestError. */
-export function customType(text: string, userType: (keyspace: string, name: string) => CqlType, freeze: (type: CqlType) => CqlType): CqlType {
-  const fail = (problem: string): never => {
-    throw new SyntaxError(`Error setting type ${text}: ${problem}`)
+export function customType(
+  text: string,
+  userType: (keyspace: string, name: string) => CqlType,
+  freeze: (type: CqlType) => CqlType,
+): CqlType {
+  return new ClassResolver(text, userType, freeze).resolve(parseClass(text))
+}
+
+/** Converts a parsed class name into a CQL type. Error messages quote `text`, the class name as written. */
+class ClassResolver {
+  readonly #text: string
+  readonly #userType: (keyspace: string, name: string) => CqlType
+  readonly #freeze: (type: CqlType) => CqlType
+
+  constructor(text: string, userType: (keyspace: string, name: string) => CqlType, freeze: (type: CqlType) => CqlType) {
+    this.#text = text
+    this.#userType = userType
+    this.#freeze = freeze
   }
-  /** As a type in angle brackets. */
-  const part = (type: CqlType, isOrdered: boolean): CqlType => {
-    if (type.kind === "native" && type.name === "counter") throw new InvalidRequestError(`Counters are not allowed inside collections: '${text}'`)
-    if (isOrdered && type.kind === "native" && type.name === "duration") throw new InvalidRequestError(`Durations are not allowed where values are sorted: '${text}'`)
-    return freeze(type)
-  }
-  const resolve = ({ name, arguments: given }: ClassNode): CqlType => {
+
+  resolve({ name, arguments: given }: ClassNode): CqlType {
     const simple = name.startsWith(CLASS_PREFIX) ? name.slice(CLASS_PREFIX.length) : name
     const native = NATIVES.get(simple)
     if (native !== undefined) return native
-    const parts = (least: number, most: number): CqlType[] => {
-      if (given === null || given.length < least || given.length > most) return fail(`Invalid definition for comparator ${CLASS_PREFIX}${simple}.`)
-      return given.map(({ type }) => resolve(type))
-    }
+    const parts = (least: number, most: number): CqlType[] => this.#parts(simple, given, least, most)
     switch (simple) {
       case "FrozenType":
-        return freeze(parts(1, 1)[0] as CqlType)
+        return this.#freeze(parts(1, 1)[0] as CqlType)
       case "ReversedType":
         return parts(1, 1)[0] as CqlType
       case "ListType":
       case "SetType":
-        return { kind: simple === "ListType" ? "list" : "set", element: part(parts(1, 1)[0] as CqlType, simple === "SetType"), frozen: false }
+        return {
+          kind: simple === "ListType" ? "list" : "set",
+          element: this.#part(parts(1, 1)[0] as CqlType, simple === "SetType"),
+          frozen: false,
+        }
       case "MapType": {
         const [key, value] = parts(2, 2) as [CqlType, CqlType]
-        return { kind: "map", key: part(key, true), value: part(value, false), frozen: false }
+        return { kind: "map", key: this.#part(key, true), value: this.#part(value, false), frozen: false }
       }
       case "TupleType":
-        return { kind: "tuple", elements: parts(1, MAX_PARTS).map((type) => part(type, false)) }
+        return { kind: "tuple", elements: parts(1, MAX_PARTS).map((type) => this.#part(type, false)) }
       case "VectorType": {
         const dimension = Number(given?.[1]?.type.name)
-        if (given?.length !== 2 || !(dimension > 0)) return fail(`Invalid definition for comparator ${CLASS_PREFIX}${simple}.`)
-        return { kind: "vector", element: part(resolve((given[0] as { type: ClassNode }).type), false), dimension }
+        if (given?.length !== 2 || !(dimension > 0)) return this.#invalidDefinition(simple)
+        return {
+          kind: "vector",
+          element: this.#part(this.resolve((given[0] as { type: ClassNode }).type), false),
+          dimension,
+        }
       }
       case "UserType": {
         const [keyspace, type] = given ?? []
-        if (keyspace === undefined || type === undefined) return fail(`Invalid definition for comparator ${CLASS_PREFIX}${simple}.`)
-        return userType(keyspace.type.name, Buffer.from(type.type.name, "hex").toString())
+        if (keyspace === undefined || type === undefined) return this.#invalidDefinition(simple)
+        return this.#userType(keyspace.type.name, Buffer.from(type.type.name, "hex").toString())
       }
       case "CompositeType":
-        return compositeType(simple, parts(1, MAX_PARTS).map((type, index) => ({ key: String(index), type: part(type, true), isReversed: isReversedNode(given?.[index]?.type) })))
-      case "DynamicCompositeType": {
-        if (given?.some(({ label }) => label?.length !== 1) === true) return fail(`Invalid definition for comparator ${CLASS_PREFIX}${simple}.`)
-        return compositeType(simple, (given ?? []).map(({ label, type }) => ({ key: label as string, type: resolve(type), isReversed: isReversedNode(type) })))
-      }
+        return compositeType(
+          simple,
+          parts(1, MAX_PARTS).map((type, index) => ({
+            key: String(index),
+            type: this.#part(type, true),
+            isReversed: isReversedNode(given?.[index]?.type),
+          })),
+        )
+      case "DynamicCompositeType":
+        return this.#dynamicComposite(simple, given)
       default:
         if (OPAQUE.has(simple)) return { kind: "native", name: "blob", custom: { className: CLASS_PREFIX + simple } }
-        return fail(`Unable to find abstract-type class '${name.includes(".") ? name : CLASS_PREFIX + name}'`)
+        return this.#fail(`Unable to find abstract-type class '${name.includes(".") ? name : CLASS_PREFIX + name}'`)
     }
   }
-  return resolve(parseClass(text))
+
+  #dynamicComposite(simple: "DynamicCompositeType", given: ClassNode["arguments"]): CqlType {
+    if (given?.some(({ label }) => label?.length !== 1) === true) return this.#invalidDefinition(simple)
+    return compositeType(
+      simple,
+      (given ?? []).map(({ label, type }) => ({
+        key: label as string,
+        type: this.resolve(type),
+        isReversed: isReversedNode(type),
+      })),
+    )
+  }
+
+  /** Resolves the arguments of the class `simple`, which takes between `least` and `most` of them. */
+  #parts(simple: string, given: ClassNode["arguments"], least: number, most: number): CqlType[] {
+    if (given === null || given.length < least || given.length > most) return this.#invalidDefinition(simple)
+    return given.map(({ type }) => this.resolve(type))
+  }
+
+  /** As a type in angle brackets. */
+  #part(type: CqlType, isOrdered: boolean): CqlType {
+    if (type.kind === "native" && type.name === "counter")
+      throw new InvalidRequestError(`Counters are not allowed inside collections: '${this.#text}'`)
+    if (isOrdered && type.kind === "native" && type.name === "duration")
+      throw new InvalidRequestError(`Durations are not allowed where values are sorted: '${this.#text}'`)
+    return this.#freeze(type)
+  }
+
+  #invalidDefinition(simple: string): never {
+    return this.#fail(`Invalid definition for comparator ${CLASS_PREFIX}${simple}.`)
+  }
+
+  #fail(problem: string): never {
+    throw new SyntaxError(`Error setting type ${this.#text}: ${problem}`)
+  }
 }
 
 function isReversedNode(node: ClassNode | undefined): boolean {
@@ -93,16 +152,32 @@ function isReversedNode(node: ClassNode | undefined): boolean {
 }
 
 function compositeType(simple: "CompositeType" | "DynamicCompositeType", parts: readonly CompositePart[]): CqlType {
-  const classOf = ({ type, isReversed }: CompositePart): string => (isReversed ? `${CLASS_PREFIX}ReversedType(${className(type)})` : className(type))
-  const byKey = <T>(value: (part: CompositePart) => T): Record<string, T> => Object.fromEntries(parts.map((part) => [part.key, value(part)]))
+  const classOf = ({ type, isReversed }: CompositePart): string =>
+    isReversed ? `${CLASS_PREFIX}ReversedType(${className(type)})` : className(type)
+  const byKey = <T>(value: (part: CompositePart) => T): Record<string, T> =>
+    Object.fromEntries(parts.map((part) => [part.key, value(part)]))
   const isDynamic = simple === "DynamicCompositeType"
-  const ranks = new Map(parts.map(classOf).toSorted().map((name, rank) => [name, rank]))
+  const ranks = new Map(
+    parts
+      .map(classOf)
+      .toSorted()
+      .map((name, rank) => [name, rank]),
+  )
   const reversed = parts.filter(({ isReversed }) => isReversed).map(({ key }) => key)
   const order: CompositeOrder = isDynamic
-    ? { components: [], reversed, aliases: byKey(({ type }) => type), ranks: byKey((part) => ranks.get(classOf(part)) as number) }
+    ? {
+        components: [],
+        reversed,
+        aliases: byKey(({ type }) => type),
+        ranks: byKey((part) => ranks.get(classOf(part)) as number),
+      }
     : { components: parts.map(({ type }) => type), reversed }
   const written = parts.map((part) => (isDynamic ? `${part.key}=>${classOf(part)}` : classOf(part)))
-  return { kind: "native", name: "blob", custom: { className: `${CLASS_PREFIX}${simple}${written.length === 0 ? "" : `(${written.join(",")})`}`, order } }
+  return {
+    kind: "native",
+    name: "blob",
+    custom: { className: `${CLASS_PREFIX}${simple}${written.length === 0 ? "" : `(${written.join(",")})`}`, order },
+  }
 }
 
 /** Throws SyntaxError. */
