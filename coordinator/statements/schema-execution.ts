@@ -5,7 +5,13 @@ import type { Reply } from "../../cql/request.ts"
 import { withUpgradedTables } from "../../cql/schema/upgraded-tables.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
-import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../cluster/cluster-metadata.ts"
+import {
+  type Change,
+  type ClusterMetadata,
+  MetadataUnavailableError,
+  type Snapshot,
+  StaleSchemaError,
+} from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../cluster/features.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { GuardrailSettings } from "../guardrails/guardrail-settings.ts"
@@ -36,7 +42,12 @@ const RETRY_MS = 20
  * Answers the request. Others may change the schema meanwhile: then the statement is worked out again on theirs. `timestamps`: those of
  * this node's writes, since a column that is dropped takes with it whatever was written before.
  */
-export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan, timestamps: WriteTimestamps, reply: Reply): Promise<void> {
+export async function executeSchema(
+  deps: SchemaExecutionDeps,
+  plan: SchemaPlan,
+  timestamps: WriteTimestamps,
+  reply: Reply,
+): Promise<void> {
   const { metadata, clock, random, coordinator, access, guardrails } = deps
   const isGuarded = guardrails !== undefined && access !== null && !access.roleOf(reply.client).isSuper
   const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
@@ -49,30 +60,29 @@ export async function executeSchema(deps: SchemaExecutionDeps, plan: SchemaPlan,
     const snapshot = metadata.current()
     access?.checkSchema(reply.client, plan, snapshot)
     const owner = access?.ownerFor(reply.client) ?? null
-    let outcome: SchemaOutcome
-    try {
-      outcome = transform(snapshot.schema, snapshot.schemaDescriptor, timestamps.nextMicros(), () => random.uuid(), clusterShape(snapshot))
-    } catch (error) {
-      if (isNewest || !(error instanceof RequestError)) throw error
-      throw new RequestError(ERROR_CODE.server, `This node could not ask for the newest schema. By the one it has: ${error.message}`)
-    }
+    const outcome = transformSchema(transform, snapshot, timestamps, random, isNewest)
     checkUpgraded(metadata, outcome)
-    const warnings = [...earlier, ...outcome.warnings, ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : [])]
+    const warnings = [
+      ...earlier,
+      ...outcome.warnings,
+      ...(isGuarded ? guardSchema(guardrails, snapshot.schemaDescriptor, outcome) : []),
+    ]
     reply.warnings = warnings.length > 0 ? warnings : null
     if (outcome.event === null) {
-      if (!isNewest) addWarning(reply, "This node could not ask for the newest schema: by the one it has there is nothing to do")
+      if (!isNewest)
+        addWarning(reply, "This node could not ask for the newest schema: by the one it has there is nothing to do")
       reply.void()
       return
     }
     try {
-      if (outcome.event.target === "KEYSPACE"
-        && !(await prepareReplicationChange(metadata, clock, outcome.next, startedMs))) {
+      if (
+        outcome.event.target === "KEYSPACE" &&
+        !(await prepareReplicationChange(metadata, clock, outcome.next, startedMs))
+      ) {
         attempt--
         continue
       }
-      const isUpgraded = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
-      const schema = isUpgraded ? withUpgradedTables(snapshot.schemaDescriptor, outcome.next) : outcome.next
-      const epoch = await metadata.propose({ kind: "schema", expected: snapshot.schemaEpoch, schema, ...(owner === null ? {} : { owner }) })
+      const epoch = await metadata.propose(schemaChange(metadata, snapshot, outcome, owner))
       const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
       if (!all) addWarning(reply, "The schema change is made, but not every live node has applied it yet")
       // Of a table that is dropped rows could still be read, and written in vain.
@@ -107,13 +117,59 @@ export async function executeTruncate(deps: SchemaExecutionDeps, { table }: Trun
         if (!all) addWarning(reply, `${keyspace}.${name} is truncated, but not every live node has done so yet`)
         break
       }
-      if (clock.monotonicMs() >= deadlineMs) throw new RequestError(ERROR_CODE.truncate, `Error during truncate: too few replicas have truncated ${keyspace}.${name} in time`)
+      if (clock.monotonicMs() >= deadlineMs)
+        throw new RequestError(
+          ERROR_CODE.truncate,
+          `Error during truncate: too few replicas have truncated ${keyspace}.${name} in time`,
+        )
       await clock.sleep(RETRY_MS)
     }
   } catch (error) {
     throw asRequestError(error)
   }
   reply.void()
+}
+
+/** Applies the statement to `snapshot`. If that may be stale, a rejection becomes a server error that says so. */
+function transformSchema(
+  transform: SchemaPlan["transform"],
+  snapshot: Snapshot,
+  timestamps: WriteTimestamps,
+  random: Random,
+  isNewest: boolean,
+): SchemaOutcome {
+  try {
+    return transform(
+      snapshot.schema,
+      snapshot.schemaDescriptor,
+      timestamps.nextMicros(),
+      () => random.uuid(),
+      clusterShape(snapshot),
+    )
+  } catch (error) {
+    if (isNewest || !(error instanceof RequestError)) throw error
+    throw new RequestError(
+      ERROR_CODE.server,
+      `This node could not ask for the newest schema. By the one it has: ${error.message}`,
+    )
+  }
+}
+
+/** Builds the metadata log entry that replaces the schema of `snapshot` with that of `outcome`. */
+function schemaChange(
+  metadata: ClusterMetadata,
+  snapshot: Snapshot,
+  outcome: SchemaOutcome,
+  owner: string | null,
+): Change {
+  const isUpgraded = metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+  const schema = isUpgraded ? withUpgradedTables(snapshot.schemaDescriptor, outcome.next) : outcome.next
+  return {
+    kind: "schema",
+    expected: snapshot.schemaEpoch,
+    schema,
+    ...(owner === null ? {} : { owner }),
+  }
 }
 
 function checkUpgraded(metadata: ClusterMetadata, { needsUpgradeFor }: SchemaOutcome): void {
@@ -127,7 +183,8 @@ function addWarning(reply: Reply, warning: string): void {
 }
 
 export function asRequestError(error: unknown): unknown {
-  if (error instanceof StaleSchemaError) return new RequestError(ERROR_CODE.server, "The schema keeps changing: try again")
+  if (error instanceof StaleSchemaError)
+    return new RequestError(ERROR_CODE.server, "The schema keeps changing: try again")
   if (error instanceof MetadataUnavailableError) return new RequestError(ERROR_CODE.server, error.message)
   return error
 }
