@@ -3,107 +3,28 @@ import * as net from "node:net"
 import { afterEach, describe, expect, it } from "vitest"
 import { WebSocket, WebSocketServer } from "ws"
 import type { Clock } from "./clock.ts"
-import type { Lane, NodeId, NodeNetwork } from "./network.ts"
 import { LANE } from "./network.ts"
 import { AssertionError } from "./pure.ts"
 import { frameOf } from "./real/network-frame.ts"
 import { encodeHandshake } from "./real/network-handshake.ts"
-import { NO_LINK_FAULT } from "./real/link-faults.ts"
 import { RealClock } from "./real/real-clock.ts"
+import { realCluster } from "./real/testing-cluster.ts"
 import { WsNetwork } from "./real/ws-network.ts"
 import { Scheduler } from "./simulated/scheduler.ts"
 import { SimulatedClock } from "./simulated/simulated-clock.ts"
 import { CALM, SimulatedHub } from "./simulated/simulated-network.ts"
 import { SimulatedRandom } from "./simulated/simulated-random.ts"
 import { Trace } from "./simulated/trace.ts"
+import { CLUSTER_ID, type Cluster, MAX_QUEUE_BYTES, Node, hostIdOf } from "./testing-network.ts"
 
-const MAX_QUEUE_BYTES = 200_000
-const CLUSTER_ID = "cluster-one"
-const hostIdOf = (node: NodeId): string => `host-${node}`
-const HANDSHAKE = { clusterName: "test", self: 2, hostId: hostIdOf(2), incarnation: 1, clusterId: CLUSTER_ID, address: "127.0.0.1", port: 7000 }
-
-class Node {
-  readonly network: NodeNetwork
-  readonly port: number
-  readonly address: string
-  readonly received: string[] = []
-  readonly links: string[] = []
-  onMessage: ((from: NodeId, lane: Lane, bytes: Buffer) => void) | null = null
-
-  constructor(network: NodeNetwork, address: string, port: number) {
-    this.network = network
-    this.address = address
-    this.port = port
-  }
-
-  start(): void {
-    this.network.start({
-      message: (from, lane, bytes) => {
-        this.received.push(`${from}/${lane}:${bytes.length > 50 ? bytes.length : bytes.toString()}`)
-        this.onMessage?.(from, lane, bytes)
-      },
-      link: (peer, up) => this.links.push(`${peer} ${up ? "up" : "down"}`),
-    })
-  }
-  send(to: NodeId, text: string, lane: Lane = LANE.data): boolean {
-    return this.network.send(to, lane, Buffer.from(text))
-  }
-  isUp(peer: NodeId): boolean {
-    return this.links.findLast((line) => line.startsWith(`${peer} `)) === `${peer} up`
-  }
-}
-
-/** A cluster of nodes 1 to `count`, started unless told, and how to wait. */
-interface Cluster {
-  readonly nodes: readonly Node[]
-  until(condition: () => boolean): Promise<void>
-  /** A node without a number. */
-  outsider(): Promise<Node>
-  cut(a: NodeId, b: NodeId): void
-  heal(): void
-  stop(): Promise<void>
-}
-
-interface RealCluster extends Cluster {
-  readonly networks: readonly WsNetwork[]
-  readonly log: readonly string[]
-  create(self: NodeId, overrides?: { clusterName?: string; clusterId?: string; hostId?: string; incarnation?: number; listenPort?: number; clock?: Clock; maxQueueBytes?: number }): WsNetwork
-}
-
-async function realCluster(count: number): Promise<RealCluster> {
-  const log: string[] = []
-  const all: WsNetwork[] = []
-  const create: RealCluster["create"] = (self, overrides = {}) => {
-    const network = new WsNetwork({
-      self, hostId: hostIdOf(self), clusterName: "test", clusterId: self === 0 ? "" : CLUSTER_ID, incarnation: 1, listenAddress: "127.0.0.1", broadcastAddress: "127.0.0.1", listenPort: 0,
-      maxQueueBytes: MAX_QUEUE_BYTES, clock: new RealClock(), log: (line) => log.push(line), isTesting: true, ...overrides,
-    })
-    all.push(network)
-    return network
-  }
-  const networks = Array.from({ length: count }, (_, i) => create(i + 1))
-  const ports = await Promise.all(networks.map((network) => network.listen()))
-  const nodes = networks.map((network, i) => new Node(network, "127.0.0.1", ports[i]!.port))
-  const peers = nodes.map((node, i) => ({ node: i + 1, hostId: hostIdOf(i + 1), address: node.address, port: node.port }))
-  for (const network of networks) network.setPeers(peers)
-  for (const node of nodes) node.start()
-  return {
-    nodes, networks, log, create,
-    async until(condition) {
-      while (!condition()) await new Promise((resolve) => setTimeout(resolve, 1))
-    },
-    async outsider() {
-      const network = create(0)
-      return new Node(network, "127.0.0.1", (await network.listen()).port)
-    },
-    cut: (a, b) => networks[a - 1]!.setFaults(new Map([[`127.0.0.1:${nodes[b - 1]!.port}`, { ...NO_LINK_FAULT, losesSent: true, losesReceived: true }]])),
-    heal() {
-      for (const network of networks) network.setFaults(new Map())
-    },
-    async stop() {
-      await Promise.all(all.map((network) => network.stop()))
-    },
-  }
+const HANDSHAKE = {
+  clusterName: "test",
+  self: 2,
+  hostId: hostIdOf(2),
+  incarnation: 1,
+  clusterId: CLUSTER_ID,
+  address: "127.0.0.1",
+  port: 7000,
 }
 
 interface SimulatedCluster extends Cluster {
@@ -120,7 +41,10 @@ function simulatedCluster(count: number, seed = 1): Promise<SimulatedCluster> {
   const nodes = clocks.map((clock, i) => new Node(hub.network(i + 1, { clock }), `10.0.0.${i + 1}`, 7000))
   for (const node of nodes) node.start()
   return Promise.resolve({
-    nodes, hub, clocks, trace,
+    nodes,
+    hub,
+    clocks,
+    trace,
     until: (condition) => scheduler.run(condition),
     outsider: () => Promise.resolve(new Node(hub.network(0, { address: "10.0.0.99" }), "10.0.0.99", 7000)),
     cut: (a, b) => hub.cut(a, b),
@@ -140,17 +64,29 @@ async function linked<C extends Cluster>(cluster: Promise<C>): Promise<C> {
   return made
 }
 
-const kinds: readonly (readonly [string, (count: number) => Promise<Cluster>])[] = [["WebSocket", realCluster], ["simulated", simulatedCluster]]
+const kinds: readonly (readonly [string, (count: number) => Promise<Cluster>])[] = [
+  ["WebSocket", realCluster],
+  ["simulated", simulatedCluster],
+]
 describe.each(kinds)("%s network", (_name, create) => {
   it("brings messages from each node to each other, with lane and sender", async () => {
     const { nodes, until } = await linked(create(3))
     for (const from of nodes) {
       for (const to of nodes) {
-        if (from !== to) for (const lane of [LANE.control, LANE.data, LANE.bulk]) expect(from.send(to.network.self, `to ${to.network.self}`, lane)).toBe(true)
+        if (from !== to)
+          for (const lane of [LANE.control, LANE.data, LANE.bulk])
+            expect(from.send(to.network.self, `to ${to.network.self}`, lane)).toBe(true)
       }
     }
     await until(() => nodes.every((node) => node.received.length === 6))
-    expect(nodes[1]!.received.toSorted()).toEqual(["1/0:to 2", "1/1:to 2", "1/2:to 2", "3/0:to 2", "3/1:to 2", "3/2:to 2"])
+    expect(nodes[1]!.received.toSorted()).toEqual([
+      "1/0:to 2",
+      "1/1:to 2",
+      "1/2:to 2",
+      "3/0:to 2",
+      "3/1:to 2",
+      "3/2:to 2",
+    ])
   })
 
   it("copies the bytes: the caller may reuse them at once", async () => {
@@ -294,10 +230,13 @@ describe("WebSocket network", () => {
     stranger.setPeers([dial])
     double.setPeers([dial])
     deceived.setPeers([{ ...dial, hostId: "host-y" }])
-    for (const network of [stranger, double, deceived]) network.start({ message: () => {}, link: () => expect.fail("no link") })
+    for (const network of [stranger, double, deceived])
+      network.start({ message: () => {}, link: () => expect.fail("no link") })
     await cluster.until(() => cluster.log.length >= 5)
     // They dial on. Each refusal is said once.
-    await cluster.until(() => [stranger, double, deceived].every((network) => (network.linkFigures()[0]?.outgoing.attempts ?? 0) >= 3))
+    await cluster.until(() =>
+      [stranger, double, deceived].every((network) => (network.linkFigures()[0]?.outgoing.attempts ?? 0) >= 3),
+    )
     expect(cluster.log.map((line) => line.replaceAll(/:\d{4,}/g, "")).toSorted()).toEqual([
       "connection from 127.0.0.1 refused: cluster id cluster-two, ours is cluster-one",
       "connection from 127.0.0.1 refused: node 2 has host id host-2",
@@ -409,7 +348,14 @@ describe("WebSocket network", () => {
       nodes.push(new Node(network, "127.0.0.1", (await network.listen()).port))
     }
     for (const node of nodes) {
-      ;(node.network as WsNetwork).setPeers(nodes.map(({ network, address, port }) => ({ node: network.self, hostId: hostIdOf(network.self), address, port })))
+      ;(node.network as WsNetwork).setPeers(
+        nodes.map(({ network, address, port }) => ({
+          node: network.self,
+          hostId: hostIdOf(network.self),
+          address,
+          port,
+        })),
+      )
       node.start()
     }
     await cluster.until(() => nodes[0]!.isUp(2))
@@ -420,9 +366,14 @@ describe("WebSocket network", () => {
   it("gives up a connection that answers no ping, and dials again", async () => {
     const clock = new RealClock()
     const fast: Clock = {
-      nowMicros: () => clock.nowMicros(), monotonicMs: () => clock.monotonicMs(), cancel: (timer) => clock.cancel(timer),
-      atTurnEnd: (fn) => clock.atTurnEnd(fn), sleep: (delayMs) => clock.sleep(delayMs / 100), after: (delayMs, fn) => clock.after(delayMs / 100, fn),
-      every: (periodMs, fn) => clock.every(periodMs / 100, fn), rest: (isResting) => clock.rest(isResting),
+      nowMicros: () => clock.nowMicros(),
+      monotonicMs: () => clock.monotonicMs(),
+      cancel: (timer) => clock.cancel(timer),
+      atTurnEnd: (fn) => clock.atTurnEnd(fn),
+      sleep: (delayMs) => clock.sleep(delayMs / 100),
+      after: (delayMs, fn) => clock.after(delayMs / 100, fn),
+      every: (periodMs, fn) => clock.every(periodMs / 100, fn),
+      rest: (isResting) => clock.rest(isResting),
     }
     // A node whose process is stopped: the connection stands, and nothing comes.
     const server = new WebSocketServer({ host: "127.0.0.1", port: 0, autoPong: false })
@@ -435,7 +386,9 @@ describe("WebSocket network", () => {
     await new Promise((resolve) => server.once("listening", resolve))
     const cluster = await linked(realCluster(0))
     const node = new Node(cluster.create(1, { clock: fast }), "", 0)
-    ;(node.network as WsNetwork).setPeers([{ node: 2, hostId: hostIdOf(2), address: "127.0.0.1", port: (server.address() as net.AddressInfo).port }])
+    ;(node.network as WsNetwork).setPeers([
+      { node: 2, hostId: hostIdOf(2), address: "127.0.0.1", port: (server.address() as net.AddressInfo).port },
+    ])
     node.start()
     await cluster.until(() => dials === 2)
     expect(node.links.slice(0, 2)).toEqual(["2 up", "2 down"])
@@ -461,7 +414,16 @@ describe("WebSocket network", () => {
 
   it("allows faults in tests only", () => {
     const network = new WsNetwork({
-      self: 1, hostId: "h", clusterName: "c", clusterId: "i", incarnation: 1, listenAddress: "127.0.0.1", broadcastAddress: "127.0.0.1", listenPort: 0, maxQueueBytes: 1, clock: new RealClock(),
+      self: 1,
+      hostId: "h",
+      clusterName: "c",
+      clusterId: "i",
+      incarnation: 1,
+      listenAddress: "127.0.0.1",
+      broadcastAddress: "127.0.0.1",
+      listenPort: 0,
+      maxQueueBytes: 1,
+      clock: new RealClock(),
       isTesting: false,
     })
     expect(() => network.setFaults(new Map())).toThrow(AssertionError)
@@ -469,7 +431,9 @@ describe("WebSocket network", () => {
 
   it("rejects an address in use", async () => {
     const cluster = await linked(realCluster(1))
-    await expect(cluster.create(2, { listenPort: cluster.nodes[0]!.port }).listen()).rejects.toMatchObject({ code: "EADDRINUSE" })
+    await expect(cluster.create(2, { listenPort: cluster.nodes[0]!.port }).listen()).rejects.toMatchObject({
+      code: "EADDRINUSE",
+    })
   })
 })
 
